@@ -17,7 +17,8 @@ def pytest_addhooks(pluginmanager: pytest.PytestPluginManager) -> None:
     ``-p no:holdfast`` disables this plugin too, unless another plugin with that name is installed.
     """
     if is_former_release_installed():
-        # Occupy the old plugin's name with a placeholder. Merely blocking it could be undone by `-p holdfast`.
+        # Register a placeholder under the old plugin's name, so that pytest does not load that plugin. Blocking the
+        # name would not be enough, because `-p holdfast` unblocks it.
         if pluginmanager.has_plugin(FORMER_NAME):
             pluginmanager.unregister(name=FORMER_NAME)
         pluginmanager.register(object(), FORMER_NAME)

@@ -60,9 +60,9 @@ class Address(_Model):
     """A node's addresses, each as host:port.
 
     Attributes:
-        admin: Serves health, status, metrics and registers over HTTP.
-        published: The Kafka address for clients outside the node's network, such as a forwarded port that
-            leads to kafka.published_listen. It is "" if there is none.
+        admin: The address of the HTTP API for health, status, metrics and the key-value registers.
+        published: The Kafka address for clients outside the node's network, or "" if there is none. For example, it
+            can be a port that is forwarded to kafka.published_listen.
     """
 
     kafka: str
@@ -112,7 +112,10 @@ class SnapshotSettings(_Model):
     """The WAL size that triggers a snapshot. Large entries can fill a disk long before log_threshold is reached."""
     time_threshold_secs: float = Field(default=300.0, gt=0)
     min_interval_secs: float = Field(default=5.0, ge=0)
-    """The minimum time between snapshots that the log's size triggers. Under load there would be several per second."""
+    """The minimum time after a snapshot before the size of the log may trigger another.
+
+    Without this limit, a node under load would take several snapshots per second.
+    """
     max_concurrent: int = Field(default=2, ge=1, le=16)
     compression: Literal["none", "gzip", "zstd"] = "zstd"
     retention_count: int = Field(default=3, ge=1, le=1_000)
@@ -143,7 +146,9 @@ class KafkaSettings(_Model):
     connections_per_client_max: int = Field(default=0, ge=0)
     """The limit on connections from one client address. With 0, only connections_max applies."""
     unread_bytes_per_connection_max: int = Field(default=1 << 20, ge=1)
-    """The limit on a connection's unread response bytes, above which its next request waits.
+    """The limit on the response bytes that a connection's client has not read yet.
+
+    Above the limit, the node delays the connection's next request.
 
     The next two settings are the same limit for one client address and for all clients.
     """
@@ -236,9 +241,9 @@ class NodeConfig(_Model):
     transactions: TransactionSettings = TransactionSettings()
     security: SecuritySettings | None = None
     allow_plaintext: bool = False
-    """Whether the node may listen on non-loopback addresses without [security].
+    """Whether the node may listen on non-loopback addresses without a [security] table.
 
-    If the key is omitted, that is allowed only for a node that already has data and has never run with
+    If this key is omitted, such addresses are allowed only for a node that already has data and has never run with
     [security].
     """
 
@@ -373,12 +378,18 @@ def load(path: Path, environment: Mapping[str, str] = os.environ) -> NodeConfig:
 
 
 def parse(raw: dict[str, Any], name: str) -> NodeConfig:
-    """Validate the parsed TOML ``raw``, and return a NodeConfig. Raises ConfigError, which names the file ``name``."""
+    """Validate the parsed TOML ``raw``, and return a NodeConfig.
+
+    Raises ConfigError, whose message starts with ``name``, the file's name.
+    """
     return validated(NodeConfig, raw, name)
 
 
 def validated(model: type[M], raw: dict[str, Any], name: str) -> M:
-    """Validate ``raw`` against a model. Raises ConfigError, whose message gives the file ``name`` and the key."""
+    """Validate ``raw`` against a model.
+
+    Raises ConfigError, whose message starts with ``name``, the file's name, and gives the invalid key.
+    """
     try:
         return model.model_validate(raw)
     except ValidationError as error:

@@ -1,4 +1,6 @@
-"""Runs a scenario's text commands on an in-memory cluster, and renders the results as text for comparison.
+"""Runs scripted Raft test scenarios on an in-memory cluster.
+
+Each command's result is rendered as text, so that a test can compare it with the expected output.
 
 There are no clocks or threads. The `stabilize` command runs the nodes and delivers messages in order until no
 work is left.
@@ -214,7 +216,10 @@ class ScenarioCluster:
     # --- running nodes ------------------------------------------------------------------------------------
 
     def process_ready(self, number: int) -> list[str]:
-        """Process a node's Ready, and return its description."""
+        """Carry out a node's pending work (its ``Ready``), and return lines that describe the work.
+
+        This stores its new entries, queues its messages and applies its committed entries.
+        """
         node, storage = self.nodes[number], self.storage[number]
         ready = node.ready()
         lines = describe_ready(ready)
@@ -308,7 +313,7 @@ def describe_message(message: Message) -> list[str]:
 
 
 def describe_ready(ready: Ready) -> list[str]:
-    """Return a Ready as text."""
+    """Return lines that describe a ``Ready``, which holds what a node must store, send and apply next."""
     lines = [f"Ready MustSync={str(ready.must_sync).lower()}:"]
     if ready.soft is not None:
         lines.append(f"Lead:{ready.soft.leader} State:{_ROLE_NAMES[ready.soft.role]}")

@@ -1,4 +1,4 @@
-"""The option ``--accept-differences``, and warnings about differences between a lab and the imported files."""
+"""The option ``--accept-differences``, and warnings about where a lab differs from the user's imported files."""
 
 from __future__ import annotations
 
@@ -22,16 +22,18 @@ accept_option = click.option(
 
 
 def warn_of_differences(specs: Iterable[ClusterSpec]) -> None:
-    """Print a warning for each difference from the user's files that could change a verdict."""
+    """Warn of each way in which a lab differs from the user's configuration files, if it could change a verdict."""
     for line in described(dict.fromkeys(difference for spec in specs for difference in spec.differences)):
         warn(line)
 
 
 def require_acceptance(*specs: ClusterSpec) -> None:
-    """Print the differences that could change a verdict, and raise ConfigError unless the user has accepted them.
+    """Warn of the differences between a lab and the user's files that could change a verdict.
 
-    Without this check, a command that compares passing and failing runs would run for minutes, although no run
-    could pass.
+    Raises ConfigError if there are any, unless the user gave ``--accept-differences``.
+
+    No run can pass with such unaccepted differences. A command that compares passing and failing runs would
+    therefore spend minutes for nothing.
     """
     warn_of_differences(specs)
     for spec in specs:

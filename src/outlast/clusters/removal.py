@@ -78,9 +78,11 @@ async def take_down(name: str) -> Removal:
 
 
 async def sweep() -> list[Removal]:
-    """Remove orphaned labs: those whose owning process and init process have died, but whose directory remains.
+    """Remove the labs that have stopped unexpectedly and left their directory behind.
 
-    This does nothing if another process is already sweeping.
+    That happens when the process that created a lab dies.
+
+    This does nothing if another process is already removing such labs.
     """
     swept: list[Removal] = []
     with (state_folder() / "sweep.lock").open("w") as lock:

@@ -1,4 +1,7 @@
-"""Starts and probes cluster members, and finds their processes and logs, for services and nodes alike."""
+"""Starts and probes the members of a cluster, and finds their processes and logs.
+
+A member can be a database node or a service, such as a proxy or an exporter.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,10 @@ class BalancerView:
 
 
 def find_service(kind: str) -> Service | None:
-    """Return the ``Service`` for a kind, or None if the kind is unknown or is deployed by a system (its ``owner``)."""
+    """Return the ``Service`` that runs a kind of service, such as "haproxy".
+
+    The result is None if the kind is unknown, or if a system's plugin (the service's ``owner``) starts it itself.
+    """
     found = SERVICES.get(kind)
     return found if found is not None and found.owner is None else None
 
@@ -51,7 +57,10 @@ def absence_reason(spec: ClusterSpec, service: ServiceSpec) -> str | None:
 
 
 def published_ports(spec: ClusterSpec) -> dict[str, int]:
-    """Return every port that a cluster publishes, as a mapping from NAME or NAME/PURPOSE to the member's own port."""
+    """Return the ports that a cluster forwards from this machine to its members.
+
+    The keys are MEMBER or MEMBER/PURPOSE, and each value is the port on which that member listens in the lab.
+    """
     ports = dict(system(spec.system).ports(spec))
     for service in spec.services:
         kind = find_service(service.kind)
@@ -64,9 +73,9 @@ def _ports(service: ServiceSpec, kind: Service) -> dict[str, int]:
 
 
 def service_of(cluster: Cluster, name: str) -> tuple[ServiceSpec, Service] | None:
-    """Return a member's ``ServiceSpec`` and ``Service``, or None if it is not a service that Outlast manages.
+    """Return a member's ``ServiceSpec`` and ``Service``, or None if the member is not a service of a known kind.
 
-    A service that a system deploys itself also gives None.
+    The result is also None for a service that a system's plugin starts as part of the cluster.
     """
     for service in cluster.spec.services:
         if service.name == name and (kind := find_service(service.kind)) is not None:
@@ -99,7 +108,8 @@ async def start_services(cluster: Cluster, progress: Progress) -> None:
 async def _publish(lab: Lab, name: str, service: ServiceSpec, port: int, pinned: int | None) -> None:
     """Publish a service's port on this machine: at ``pinned`` if that is set, or else at a free port.
 
-    Without ``pinned``, a service that has a web page prefers its usual port number, and then the following numbers.
+    Without ``pinned``, a service that has a web page first tries the port number that it uses in the lab, and then
+    the following numbers.
     """
     if pinned is None and SERVICES[service.kind].page is not None:
         for usual in range(port, port + PORTS_TRIED):
@@ -158,13 +168,13 @@ def log_files(cluster: Cluster, name: str) -> Mapping[str, Path]:
 
 
 async def with_services(cluster: Cluster) -> ClusterView:
-    """Return the cluster's current view, with its services added to the nodes."""
+    """Return the current status of the cluster, with an entry in ``nodes`` for each service too."""
     view, services = await asyncio.gather(cluster.view(), service_views(cluster))
     return replace(view, nodes=(*view.nodes, *services))
 
 
 async def service_views(cluster: Cluster) -> tuple[NodeView, ...]:
-    """Probe all services that have a host, concurrently, and return their views."""
+    """Probe all services that have a host, concurrently, and return the status of each."""
 
     async def look(service: ServiceSpec, kind: Service) -> NodeView:
         healthy = await is_healthy(cluster, service, kind)
@@ -196,7 +206,7 @@ async def is_healthy(cluster: Cluster, service: ServiceSpec, kind: Service) -> b
 
 
 def balancer_views(cluster: Cluster, view: ClusterView) -> tuple[BalancerView, ...]:
-    """Return the load balancers in a view that ``with_services`` returned."""
+    """Return the status and ports of each load balancer. ``view`` must be a result of ``with_services``."""
     published = {name: port.port for name, port in cluster.lab.published.items()}
     return tuple(
         BalancerView(

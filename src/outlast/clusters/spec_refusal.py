@@ -1,4 +1,7 @@
-"""Detects cluster settings that cannot take effect. ``validate``, ``import`` and bring-up share these checks."""
+"""Detects cluster settings that cannot take effect.
+
+These checks run in ``outlast validate``, in ``outlast import`` and before a lab starts.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +58,7 @@ def ignored_server_setting(spec: ClusterSpec) -> str | None:
 
 
 def refused_service_build(spec: ClusterSpec) -> str | None:
-    """Return why a service binary that is named under ``bin`` would not be run, or None."""
+    """Return why a custom build of a service, which the cluster's ``bin`` setting names, would not run, or None."""
     kinds = {service.kind for service in spec.services}
     for name in spec.bin:
         for kind, service in SERVICES.items():

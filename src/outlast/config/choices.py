@@ -16,7 +16,7 @@ from outlast.config.traits import offered
 from outlast.registry import Registry
 
 OFFLINE: Final = "offline"
-"""The pydantic validation context for a stored document that is only read, not run.
+"""The pydantic validation context for the cluster or drill of a stored run, which is read but never run.
 
 In this context, a setting may name a system, route or service whose plugin is not installed.
 """
@@ -69,7 +69,7 @@ def _systems() -> Iterator[str]:
 
 
 def is_adopted(system: str) -> bool:
-    """Return whether the system only attaches to existing clusters, which Outlast does not start."""
+    """Return whether this system name stands for an existing cluster that Outlast attaches to and cannot start."""
     return system not in Registry("systems") and system in Registry("adopters")
 
 

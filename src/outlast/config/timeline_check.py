@@ -1,6 +1,7 @@
 """Rejects ``heal`` and ``until`` settings of a drill that would have no effect.
 
-Only drills that are about to run are checked, so that every stored run can still be opened.
+The check applies only to drills that are about to run. A stored run whose drill has such a setting can therefore
+still be opened.
 """
 
 from __future__ import annotations
@@ -33,7 +34,8 @@ def check_timeline(drill: DrillSpec, document: Document) -> None:
             )
         if not _heals_late(entry, drill):
             continue
-        # Accept a late heal from the drill file if `duration` was overridden: the user wants to cut the run short.
+        # A heal after the end of the drill is an error, with one exception: the heal is in the drill file, and
+        # `duration` was overridden from elsewhere. The user then wants to cut the run short.
         if ends_where == document.place(()).file or document.place(path).file != document.place(()).file:
             raise document.error(
                 f"the fault would be healed at {entry.at_s + float(entry.heal):g} s, after the drill ends at "

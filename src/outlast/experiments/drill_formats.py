@@ -1,4 +1,4 @@
-"""Test files in another program's language, which describe their own cluster. ``outlast drill FILE`` runs them."""
+"""Lets ``outlast drill FILE`` run test files in another program's format. Such a file describes its own cluster."""
 
 from __future__ import annotations
 

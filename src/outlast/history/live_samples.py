@@ -1,4 +1,7 @@
-"""The recent samples of a run, one JSON line per second, so that the live page can chart the time before it opened."""
+"""Stores a run's recent status samples, as about one JSON line per second.
+
+With them, the live web page can also chart the time before the user opened it.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,10 @@ class SampleWriter:
         self._last = (0, "")
 
     def add(self, live: Live) -> None:
-        """Record a sample if one is due or the phase has changed. A write error only loses the sample."""
+        """Record a sample if ``SAMPLE_MS`` has passed since the last one, or if the run has entered a new phase.
+
+        A write error is ignored.
+        """
         at_ms = wall_ms()
         if at_ms - self._last[0] < SAMPLE_MS and live.phase == self._last[1]:
             return
@@ -48,8 +54,8 @@ class SampleWriter:
 def read_samples(folder: Path, lab: str, since_ms: int) -> list[tuple[int, Live]]:
     """Return a run's samples since ``since_ms``, as (wall-clock time in ms, sample), oldest first.
 
-    The result is [] if the run was not on ``lab``. The run's faults are attached to the last sample of the
-    ``load`` phase. Lines that cannot be read are skipped.
+    The result is [] if the run was not on ``lab``. Lines that cannot be read are skipped. The file stores no
+    faults, so the run's current list of faults is added to the last sample that was taken while the workload ran.
     """
     path = folder / SAMPLES_FILE
     try:

@@ -25,7 +25,10 @@ _WHOLE: Final = {"does": Outcome.OK, "fails": Outcome.FAIL, "maybe": Outcome.INF
 
 
 def sketch(text: str) -> Ops:
-    """Return the operations of a sketch. Raises HistoryError, naming the line, if a line is invalid."""
+    """Parse a history with one event per line, such as ``0 invoke write 1``, and return its operations.
+
+    Raises HistoryError, naming the line, if a line is invalid.
+    """
     pairer = EventPairer()
     asked: dict[int, tuple[str, Any]] = {}
     for line, written in enumerate(text.splitlines(), 1):

@@ -1,4 +1,4 @@
-"""Stores one run, with everything that is needed to check it and report it again years later.
+"""Saves and loads a run's directory, which holds everything that is needed to check and report the run again.
 
     run.json           The run document: what was requested, what was done to the cluster, and the findings.
     ops.arrow          Every client operation. Until the run is stored, ``ops/`` holds the recordings.
@@ -9,7 +9,7 @@
     output.log         The output of the user's program, if there was one.
     logs/              The end of each node's logs, for the user to read.
 
-``run.json`` is written last, with an atomic rename, so a directory that has one is complete.
+``run.json`` is written last, with an atomic rename, so a directory that contains it is complete.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ class RunDocument:
         drill: The resolved drill, as a document.
         versions: The versions of Outlast and of the programs under test, by name.
         plan: The planned steps of the timeline.
-        findings: One JSON object per check, in the form that a report writes.
+        findings: One JSON object per check, in the same form as in a JSON report.
         notes: Other measurements and details that reports show.
     """
 
@@ -89,7 +89,8 @@ class RunDocument:
 def save_run(folder: Path, history: History, document: RunDocument) -> None:
     """Write a run to its directory, creating that if necessary and replacing any run that is stored there.
 
-    The operations go into one file. The recordings in ``ops/`` are deleted after everything else is written.
+    The operations go into one file. The workers' raw recordings in ``ops/`` are deleted after everything else is
+    written.
 
     Raises:
         HistoryError: The run cannot be written.
@@ -197,7 +198,10 @@ def _to_json(history: History, document: RunDocument) -> dict[str, Any]:
 
 
 def _all_values(final: FinalRead) -> dict[str, I64]:
-    """Return the arrays of a final read by name. A diverged node's arrays are named ``node/workload``."""
+    """Return the values that were read back after the run, as arrays by workload name.
+
+    If a node's data differs from the primary's, its arrays are included too, under ``node/workload``.
+    """
     strays = {
         f"{node}/{name}": array for node, values in final.strays.items() for name, array in values.items()
     }

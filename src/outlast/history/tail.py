@@ -1,4 +1,4 @@
-"""The tail of a recording: a memory-mapped file that holds one worker's newest operations.
+"""The tail file: a memory-mapped file in which a workload's worker process records its newest operations.
 
 A write to mapped memory is in the page cache at once, so SIGKILL never loses anything that was written. Only
 a crash of the machine itself would.
@@ -77,7 +77,7 @@ Rows = npt.NDArray[Any]
 
 @dataclass(frozen=True, slots=True)
 class Half:
-    """Views of one half of the tail file's double buffer.
+    """NumPy views of one half of the tail file's double buffer, which holds a worker's newest operations.
 
     Attributes:
         state: Two integers: the half's generation (its sequence number), and the number of heap bytes in use.
@@ -121,14 +121,15 @@ class Half:
 
 @dataclass(frozen=True, slots=True)
 class Tail:
-    """Views of the bytes of a tail file.
+    """NumPy views of a tail file, the memory-mapped double buffer that holds a worker's newest operations.
 
     Attributes:
         first_process: Client i in the rows is process ``first_process + i`` in the history.
-        sealed: A one-element array that holds the newest generation that ``totals`` includes.
-        totals: Two rows that are written alternately, so that row ``sealed % 2`` is always complete. A row holds
-            the number of operations for each ``Outcome``, and ends with the time of the latest acknowledgement in
-            ns.
+        sealed: A one-element array. It holds the generation (sequence number) of the newest buffer half whose
+            operations are counted in ``totals``.
+        totals: The running totals. A row holds the number of operations for each ``Outcome``, and ends with the
+            time of the latest acknowledgement in ns. There are two rows, which are written alternately, so that row
+            ``sealed % 2`` is always complete.
     """
 
     first_process: int
@@ -137,11 +138,17 @@ class Tail:
     halves: tuple[Half, Half]
 
     def generations(self) -> tuple[int, int, int]:
-        """Return the newest generation that the totals include, then the generation of each half of the buffer."""
+        """Return three sequence numbers: that of the newest buffer half counted in ``totals``, then each half's own."""
         return int(self.sealed[0]), int(self.halves[0].state[0]), int(self.halves[1].state[0])
 
     def seal(self, generation: int, outcomes: npt.NDArray[np.int64], last_ack_ns: int) -> None:
-        """Add the operation counts and the latest acknowledgement time of a flushed generation to the totals."""
+        """Update ``totals`` after a full half of the buffer has been flushed.
+
+        Args:
+            generation: The sequence number of that half.
+            outcomes: The number of its operations that had each ``Outcome``.
+            last_ack_ns: The time of its latest acknowledgement.
+        """
         before, after = self.totals[(generation - 1) % 2], self.totals[generation % 2]
         after[: len(outcomes)] = before[: len(outcomes)] + outcomes
         after[-1] = max(int(before[-1]), last_ack_ns)

@@ -29,10 +29,10 @@ _HEADERS_BYTES: Final = 8 + 20 + 14  # UDP, IP and Ethernet headers, which count
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """The schedule of a probe.
+    """The schedule of a network measurement between two hosts.
 
-    The probe sends ``count`` datagrams of ``size_bytes`` each, ``interval_ns`` apart, and then waits up to
-    ``patience_ns`` for them to arrive.
+    The sender transmits ``count`` datagrams of ``size_bytes`` each, ``interval_ns`` apart. The receiver then waits
+    up to ``patience_ns`` for them to arrive.
     """
 
     count: int
@@ -132,7 +132,7 @@ def measure_rate(
 ) -> dict[str, object]:
     """Send datagrams as fast as possible for ``duration_ns``, and measure the rate at which they arrive.
 
-    The rate is measured over the second half only, when all buffers are full.
+    The rate is measured only over the second half of that time, when the buffers on the path have filled up.
     """
     receiver.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _BUFFER_BYTES)
     # Use the kernel's arrival timestamps. Otherwise, if this process had to wait for a CPU, it would read its

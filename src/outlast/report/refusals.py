@@ -1,4 +1,4 @@
-"""Groups the operations that were not acknowledged by their error, with a count and a period for each group."""
+"""Groups the unacknowledged operations by their error, with a count and a period for each group."""
 
 from __future__ import annotations
 
@@ -38,9 +38,10 @@ class Refusal(Documented):
     """The operations that ended without an acknowledgement for the same reason.
 
     Attributes:
-        outcome: ``fail``, ``info`` (unknown) or ``local``.
-        first_s: When the first of them was sent, in seconds from the start of the workload.
-        last_s: When the last of them was sent.
+        outcome: ``fail``, ``info`` (the outcome is unknown) or ``local`` (committed on the primary, but not
+            confirmed by a synchronous standby).
+        first_s: When the first of these operations was sent, in seconds from the start of the workload.
+        last_s: When the last of these operations was sent.
     """
 
     outcome: str

@@ -1,6 +1,7 @@
 """Checks that a cluster's features work before the workload starts, and work again during and after faults.
 
-A feature is something that the cluster provides besides writes.
+A feature is a function of the cluster other than accepting writes, such as WAL archiving, synchronous replication,
+a logical replication slot or a proxy's port for reads.
 """
 
 from __future__ import annotations
@@ -31,15 +32,18 @@ PAUSE_S_MAX: Final = 2.0
 PAUSE_SHARE: Final = 0.2
 """The pause between probes grows by this fraction of the time waited so far.
 
-The probes back off because each one logs in to a server.
+The probes of the cluster's features back off because each probe logs in to a server.
 """
 
 
 class FeatureWatch:
-    """Collects one run's ``FeatureRecord``.
+    """Probes a cluster's features, such as WAL archiving and read ports, before, during and after a run's faults.
+
+    The results go into a ``FeatureRecord``.
 
     Args:
-        route: The kind of route that the clients use.
+        route: How the clients connect to the cluster, such as through HAProxy. It determines how long a failover
+            may take.
         watch: The overload monitor. On an overloaded machine, waits are extended by the delay that the
             overload can explain.
     """
@@ -54,7 +58,7 @@ class FeatureWatch:
         self._trouble = ""
 
     async def observe_before(self, cluster: Cluster) -> None:
-        """Record the features of a healthy cluster."""
+        """Record which features, such as WAL archiving, work before any fault is injected."""
         if not isinstance(cluster, ShowsFeatures):
             return
         self._members = _member_names(cluster)
@@ -72,7 +76,7 @@ class FeatureWatch:
     async def observe_during(
         self, cluster: Cluster, fault: FaultRecord, faults: Sequence[FaultRecord]
     ) -> None:
-        """Wait for the features that the unaffected members can provide, and record any that stay broken.
+        """Wait for the features, such as read ports, that should work despite a fault. Record any that stay broken.
 
         Call this while a fault is active, after writes have resumed.
         """
@@ -94,9 +98,10 @@ class FeatureWatch:
         self._note_lapses(broken, f"for as long as {fault.fault} on {', '.join(fault.targets)} lasted")
 
     async def observe_between(self, cluster: Cluster, faults: Sequence[FaultRecord]) -> None:
-        """Between two steps, wait for the features to work on the current primary.
+        """Between two steps of a drill, wait for features such as WAL archiving to work on the current primary.
 
-        This is done once for each primary, because the next step may replace it.
+        This is done once for each primary. It cannot be left until the end of the run, because the next step may
+        replace the primary.
         """
         if not self._before or not self._before.before or any(fault.healed_ns is None for fault in faults):
             return
@@ -110,7 +115,7 @@ class FeatureWatch:
             self._trouble = record.trouble or self._trouble
 
     async def observe_after(self, cluster: Cluster, faults: Sequence[FaultRecord]) -> FeatureRecord | None:
-        """Wait until the features of a recovered cluster work as before.
+        """After the cluster has recovered, wait until features such as WAL archiving work as they did before.
 
         Returns:
             The run's ``FeatureRecord``, or None if the features were not observed before the workload.
@@ -157,15 +162,15 @@ class FeatureWatch:
     async def _compare_with_first_primary(
         self, cluster: ShowsFeatures, before: Sequence[FeatureState]
     ) -> None:
-        """Record a lapse for each feature that was broken on the initial primary but works on the current primary.
+        """Record a temporary failure for each feature that was broken on the first primary but works now.
 
-        A lapse is a temporary failure of a feature. Such a feature does work in this lab, so the lab did not
-        cause the initial failure.
+        This applies only if the primary has changed. Such a feature evidently can work in this lab, so a limitation
+        of the lab does not explain why it was broken.
         """
         for first in before:
             if first.level or not first.node or first.name in self._lapses:
                 continue
-            # on an error, the feature is reported as broken from the start
+            # If the probe fails, record nothing. The feature is then reported as broken from the start of the run.
             with contextlib.suppress(ClusterError):
                 if isinstance(cluster, HasPrimary) and await cluster.primary() == first.node:
                     continue

@@ -22,7 +22,10 @@ The header is written last, so an empty name means that the entry is incomplete.
 
 @dataclass(frozen=True, slots=True)
 class StartCopy:
-    """A cache file that holds at most one named entry. It is empty until the first lab saves its result."""
+    """A file that caches the result of a slow startup step, such as initdb, so that later labs can skip the step.
+
+    It holds at most one named entry, and is empty until the first lab saves its result.
+    """
 
     path: Path
 
@@ -48,4 +51,7 @@ class StartCopy:
 
 
 START_COPY: Final[ContextVar[StartCopy | None]] = ContextVar("start_copy", default=None)
-"""The startup cache for the current drill, or None. It is set only for drills of an assessment that may use it."""
+"""The cache of a slow startup step, such as initdb, that the current drill's lab may use, or None.
+
+It is set only for drills that are part of an assessment.
+"""

@@ -1,7 +1,8 @@
-"""Safety capabilities for a cluster that belongs to the user, as opposed to a lab that Outlast created.
+"""Optional protocols with which a cluster restricts faults and workloads.
 
-A lab has none of these capabilities, because a lab is disposable. The functions at the end of this module use a
-capability if the cluster has it, and otherwise apply no restriction.
+They mainly protect attached clusters, which belong to the user. Most labs implement none of them, because a lab is
+disposable. The functions at the end of this module use a protocol if the cluster implements it, and otherwise apply
+no restriction.
 """
 
 from __future__ import annotations
@@ -76,7 +77,7 @@ class ConfinesLoad(Protocol):
         ...
 
     async def prepare_load(self, workloads: Sequence[WorkloadSpec] = ()) -> None:
-        """Create the schema if this reservation has not yet done so. Call this before the other methods.
+        """Create ``load_schema``, once for each command that reserves the cluster. Call this before the other methods.
 
         Raises:
             UnavailableError: Running a workload is not allowed or not possible.
@@ -90,7 +91,7 @@ class ConfinesLoad(Protocol):
         ...
 
     def confine(self, config: WorkerConfig) -> WorkerConfig:
-        """Return a worker's settings with the user's own credentials and with the names of the nodes."""
+        """Return a worker's configuration, adapted to this cluster, such as with the user's own passwords."""
         ...
 
     async def client_dsns(self, dsn: str) -> Sequence[str]:

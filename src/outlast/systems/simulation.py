@@ -1,6 +1,6 @@
 """The interface for simulating a cluster in virtual time.
 
-A simulation only proposes drills. A verdict always comes from a real cluster.
+A simulation is used only to suggest which drills are worth running. A verdict always comes from a real cluster.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""An in-memory PostgreSQL server that supports the statements that faults run, and tracks their lasting effects."""
+"""A fake PostgreSQL server for testing faults. It answers the SQL that faults run, and tracks its effects."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ Rows = list[tuple[Any, ...]]
 
 
 class SimulatedServer:
-    """A host's server, with its settings, sessions, replication slots and WAL replay state."""
+    """The fake PostgreSQL server of one host, with its settings, sessions, replication slots and WAL replay state."""
 
     def __init__(self, host: Any) -> None:
         self.host = host
@@ -68,7 +68,7 @@ class SimulatedServer:
         return [("", "")]
 
     def grow(self) -> Rows:
-        """Exceed the memory limit, which records an OOM kill and drops the connection."""
+        """Simulate a query that exceeds the memory limit: record an OOM kill, and raise a connection error."""
         self.host.real_memory.kills = 1
         raise psycopg.OperationalError("server closed the connection unexpectedly")
 
@@ -169,7 +169,7 @@ class SimulatedCursor:
 
 @dataclass
 class SimulatedConnection:
-    """A connection to a simulated server. It also serves as its own ``pgconn``."""
+    """A connection to a simulated server. It also stands in for psycopg's low-level ``pgconn`` object."""
 
     server: SimulatedServer
     application: str = ""

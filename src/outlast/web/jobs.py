@@ -1,4 +1,4 @@
-"""Runs the actions that the page requests. Each job is an ``outlast`` command in a separate process.
+"""Runs the actions that the user requests on the web page, each as an ``outlast`` command in a separate process.
 
 As a result, the page can do only what the command line can, and it can show the command that it runs. The
 server neither waits for the command nor is slowed down by it. Stopping a job sends SIGTERM, which has the same
@@ -33,11 +33,12 @@ INTERRUPTED: Final = 130
 
 @dataclass(slots=True)
 class CommandJob:
-    """A command that was started from the page.
+    """A command that was started from the web page.
 
     Attributes:
         lab: The lab that the command acts on, or "" if it creates its own.
-        said: The latest line of progress, or the evidence from the command's result.
+        said: The latest line that the command wrote to stderr. When the command ends, this is replaced by the
+            ``evidence`` field of its JSON output, if there is one.
         code: The exit code, or None while the command runs.
         verdict: The verdict of a finished drill.
         run: The name under which a finished drill's run is stored.

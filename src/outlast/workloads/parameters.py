@@ -73,7 +73,7 @@ class Parameter:
         return kind if self.maximum is None else f"{kind} of at most {self.maximum}{unit}"
 
     def parse(self, value: object, workload: str) -> Any:
-        """Return a drill's value as the workload receives it. Raises ConfigError."""
+        """Validate the value that a drill gives this parameter, and convert it to its type. Raises ConfigError."""
         parsed = self._accepted(as_number(value) if self.kind in ("int", "float") else value)
         if parsed is not None:
             return parsed
@@ -120,7 +120,9 @@ def small_int(
 
 
 def untyped(defaults: Mapping[str, Any]) -> tuple[Parameter, ...]:
-    """Return integer parameters for a workload that declares only ``params``.
+    """Return an integer ``Parameter`` for each name in ``defaults``.
+
+    This is for a workload that declares only a ``params`` mapping of default values, and no typed parameters.
 
     The ``Parameter`` objects get no defaults, because a value in ``params`` may be outside the accepted range.
     """
@@ -128,7 +130,10 @@ def untyped(defaults: Mapping[str, Any]) -> tuple[Parameter, ...]:
 
 
 def parse_all(workload: str, parameters: Sequence[Parameter], given: Mapping[str, object]) -> dict[str, Any]:
-    """Return the given values as a workload receives them. Raises ConfigError for an unknown name or a bad value."""
+    """Validate a drill's values for a workload's parameters, and convert them to the parameters' types.
+
+    Raises ConfigError for an unknown name or a bad value.
+    """
     declared = {parameter.name: parameter for parameter in parameters}
     values = {}
     for name, value in given.items():

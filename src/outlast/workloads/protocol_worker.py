@@ -88,12 +88,13 @@ class ProtocolWorker:
     def _over(self) -> bool:
         return self._stopped or bool(self._config.stop_ns and now_ns() >= self._config.stop_ns)
 
-    # Each client.
+    # The loop that each client runs.
 
     async def _client(self, number: int) -> None:
         config, client = self._config, self._clients[number]
         pause_s = config.retry_min_s
-        down_ns = NEVER  # when this client lost its connection; reset after its next operation
+        # When this client lost its connection. It is reset to NEVER after the client's next operation.
+        down_ns = NEVER
         while not self._stopped:
             try:
                 async with asyncio.timeout(config.connect_timeout_s):
@@ -125,8 +126,8 @@ class ProtocolWorker:
     async def _my_turn(self) -> int | None:
         """Wait until this client should send its next operation.
 
-        Return the operation's due time if it had to wait for a free client, NEVER if it did not, or None if
-        the workload has ended.
+        If the operation is late because no client was free, return the time at which it was due. Otherwise return
+        NEVER. Return None if the workload has ended.
         """
         if self._config.rate_per_s is None:
             await asyncio.sleep(seconds_until(self._config.start_ns))

@@ -32,7 +32,10 @@ from raftlog.core.types import Membership
 
 @dataclass(slots=True)
 class Configuration:
-    """The active configuration. It uses mutable sets to simplify changes; Membership is its stored form."""
+    """The current members of a Raft group and their roles.
+
+    This class uses mutable sets to simplify changes. ``Membership`` is the immutable form that is stored.
+    """
 
     voters: set[int] = field(default_factory=set)
     outgoing: set[int] = field(default_factory=set)
@@ -85,7 +88,7 @@ class Configuration:
         return self.voters | self.outgoing | self.learners | self.learners_next
 
     def committed(self, matched: dict[int, int]) -> int:
-        """Return the highest index stored by a quorum."""
+        """Return the highest log index that a quorum has stored. ``matched`` gives each node's highest stored index."""
         if not self.outgoing:
             return majority_committed(self.voters, matched)
         return joint_committed(self.voters, self.outgoing, matched)
@@ -136,9 +139,9 @@ class Changer:
     Each method returns new values and leaves ``config`` and ``tracked`` unchanged.
 
     Attributes:
-        next_index: The index at which the leader starts to probe a new node.
+        next_index: The log index from which the leader first tries to replicate to a new node.
         inflight_max: The limit on the number of appends in flight to a new node.
-        inflight_bytes_max: The limit on their total size, or 0 for no limit.
+        inflight_bytes_max: The limit on the total size of the appends in flight to a new node, or 0 for no limit.
     """
 
     config: Configuration

@@ -1,4 +1,4 @@
-"""The group coordinator, which manages all consumer groups that have members while this node is the leader."""
+"""The group coordinator. It runs on the leader, and manages every consumer group that has members."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from raftlog.store.consumer_groups import Group, Member
 
 
 class GroupView(NamedTuple):
-    """A group as clients see it. During a rebalance, ``members`` can differ from the members in the log."""
+    """A consumer group as clients see it. During a rebalance, ``members`` can differ from the replicated state."""
 
     group: Group
     phase: Phase
@@ -20,7 +20,9 @@ class GroupView(NamedTuple):
 
 
 class Coordinator:
-    """Dispatches events to the groups by name. Any method may queue decisions, which ``take()`` returns.
+    """Passes each client request, such as a join or a heartbeat, to the consumer group that it names.
+
+    The methods do no I/O. They queue decisions, such as a reply to send, which the caller collects with ``take()``.
 
     Args:
         groups: Returns the replicated state of all groups.
@@ -40,7 +42,7 @@ class Coordinator:
         return decisions
 
     def handle(self, name: str, event: Event, ticket: object, now: float) -> None:
-        """Handle an event for a group. ``ticket`` is an opaque value that is returned with the answer."""
+        """Handle an event for a group. ``ticket`` identifies the request, and is copied into the queued ``Answer``."""
         group = self.active.get(name)
         if group is None:
             stored = self._stored().get(name)
@@ -65,12 +67,18 @@ class Coordinator:
         return sorted(self._stored().keys() | self.active.keys())
 
     def drop_if_empty(self, name: str) -> None:
-        """Forget the member IDs that an empty group has issued, because the group is being deleted."""
+        """Discard the in-memory state of a group that is being deleted, if it is empty.
+
+        That state includes the member IDs that the group has issued.
+        """
         if name in self.active and self.active[name].phase == Phase.EMPTY:
             del self.active[name]
 
     def stored(self, name: str, outcome: Outcome, now: float) -> None:
-        """Handle the outcome of a group's proposed command. After an error, the command may still take effect."""
+        """Tell a group the outcome of the command that it proposed to the Raft log.
+
+        If the outcome is an error, the command may still take effect.
+        """
         group = self.active[name]
         group.stored(outcome, self._stored().get(name), now)
         self._gather(group)

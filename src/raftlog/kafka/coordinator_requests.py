@@ -17,18 +17,20 @@ _GROUP, _TRANSACTION = 0, 1
 async def find_coordinator(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """Return the coordinator of a group or a transactional ID, which is always the leader of shard 0.
 
-    The request waits for an election to finish instead of returning a leader that has just failed, because
-    kafkajs does not ask again.
+    If an election is in progress, this waits for it to finish. Otherwise it could return a leader that has just
+    failed, and the kafkajs client would not ask again.
     """
     error, message = _refusal(broker, getattr(request, "key_type", _GROUP), request.key)
     if not error:
-        # The result is ignored, because a follower that lags too far to confirm still knows its leader.
+        # Ignore whether the confirmation succeeded. It fails on a follower that lags far behind, but such a
+        # follower still knows who its leader is.
         await broker.leadership.confirm()
     address = broker.brokers().get(broker.leader)
     if not error and not address:
         error, message = "COORDINATOR_NOT_AVAILABLE", "there is currently no leader"
     elif not error and CALLER.get().origin in broker.transactions.retired:
-        # Otherwise the client would send its next request on a connection that is being closed.
+        # A node closes some client connections when it becomes the coordinator, and this is one of them. Make the
+        # client ask again, or it would send its next request on the closing connection.
         error, message = "COORDINATOR_NOT_AVAILABLE", "this node has just become the coordinator; ask again"
     host, port = split_address(address) if address and not error else ("", -1)
     return make(
@@ -49,6 +51,6 @@ def _refusal(broker: KafkaBroker, key_type: int, key: str) -> tuple[str, str]:
     if key_type != _TRANSACTION:
         return "INVALID_REQUEST", f"the key type must be 0 (group) or 1 (transaction), not {key_type}"
     if reason := broker.transactions.unavailable:
-        # This code is used because no client retries it.
+        # This error code is chosen, although authorization is not the problem, because no client retries after it.
         return "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", reason
     return transactional_id_denied("describe", key), "this user may not describe the transactional ID"

@@ -19,7 +19,8 @@ _I64: Final = struct.Struct(">q")
 _ELEMENTS_MAX: Final = 20_000
 """The limit on the elements of all lists in a request.
 
-It is enough to list every partition of a full cluster, even with a separate topic entry for each partition.
+The limit is high enough for a request that lists the most partitions that a cluster can have, even with a separate
+topic entry for each partition.
 """
 PRODUCE_VERSION_MIN: Final = 3
 """The first supported Produce version.
@@ -106,7 +107,7 @@ def read_produce(data: bytes, at: int, version: int = _PRODUCE_VERSION_MAX) -> P
 
 
 class Produced(NamedTuple):
-    """The result for one batch. Only version 8 of the response includes ``message`` and ``records``.
+    """The result of producing one batch. ``message`` and ``records`` are sent only in version 8 of the response.
 
     Attributes:
         offset: The offset of the batch's first record.
@@ -246,7 +247,8 @@ def write_fetch(version: int, fetched: list[Fetched], request_error: int = 0) ->
     """Encode a Fetch response. Consecutive partitions of the same topic share one topic entry."""
     parts = [_I32.pack(0)]
     if version >= 7:
-        parts.append(struct.pack(">hi", request_error, 0))  # no session
+        # The session ID is 0, which tells the client that no fetch session was created.
+        parts.append(struct.pack(">hi", request_error, 0))
     topics = [(topic, list(group)) for topic, group in groupby(fetched, lambda part: part.asked.topic)]
     parts.append(_I32.pack(len(topics)))
     for topic, of_topic in topics:

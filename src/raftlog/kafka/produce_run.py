@@ -1,8 +1,8 @@
 """The fast path for Produce requests that contain a single batch, which is what librdkafka sends.
 
-A run is a series of pipelined requests that differ only in their correlation id and their batch. It is
-admitted once, replicated as one log entry and answered in one step, so each additional request costs little
-more than its checksum.
+A *run* is a series of pipelined requests that differ only in their correlation id and their batch. The whole run
+passes the broker's checks once, is replicated as one log entry and is answered in one step. Each additional request
+therefore costs little more than verifying its checksum.
 
 The batches of a run succeed or fail together. An idempotent producer's batches are deduplicated
 individually, so each of them is a separate run.
@@ -30,9 +30,9 @@ _OFFSET_IN_RESPONSE: Final = 16
 
 
 def read_run(version: int, request: bytes, at: int) -> ProduceRun | None:
-    """Start a run from a Produce request, or return None if the request does not qualify for the fast path.
+    """Return a ``ProduceRun`` that holds this Produce request, or None if the request cannot use the fast path.
 
-    It qualifies if it has a single batch and no transactional id, and acks is not 0.
+    The fast path requires a supported version, a single batch, no transactional id, and acks other than 0.
 
     Args:
         at: The position at which the request's body starts.
@@ -55,7 +55,7 @@ def read_run(version: int, request: bytes, at: int) -> ProduceRun | None:
 
 
 class ProduceRun:
-    """One or more Produce requests for the same partition.
+    """Consecutive Produce requests for the same partition, which are appended to the log as one entry.
 
     Args:
         request: The bytes of the first request.
@@ -70,19 +70,21 @@ class ProduceRun:
         self.version, self._request = version, request
         self.acks, self.timeout_ms, self.first = acks, timeout_ms, first
         self.requests = [(request[4:8], 0)]
-        """Each request's correlation id, and its base offset relative to the start of the run."""
+        """For each request: its correlation id, and the number of records in the requests before it."""
         self._batches: list[bytes | bytearray] = [first.records]
 
     def extend(self, stream: bytearray, records: int, requests_max: int, bytes_max: int) -> tuple[int, int]:
-        """Move the requests that continue this run from the front of ``stream`` into the run.
+        """Take further Produce requests from the front of ``stream``, as long as they resemble the first request.
 
-        The first request must have been admitted and must have no producer ID. The run stops before a batch
-        that does not qualify for the fast path, so that its request is handled separately.
+        They may differ from it only in their correlation id and their batch.
+
+        The first request must already have passed the broker's checks, and must have no producer ID. This method
+        stops before a batch that cannot use the fast path, so that its request is handled separately.
 
         Args:
             records: The number of records in the first request.
-            requests_max: The limit on the number of requests in the run.
-            bytes_max: The limit on the total size of the run's batches. RUN_BYTES_MAX applies too.
+            requests_max: The limit on the number of requests that this object holds.
+            bytes_max: The limit on the total size of their batches. RUN_BYTES_MAX applies too.
 
         Returns:
             The run's total number of records and bytes.
@@ -110,13 +112,13 @@ class ProduceRun:
         return records, taken
 
     def command(self) -> bytes:
-        """Return the command that appends the run's batches."""
+        """Return the state machine command that appends the batches of all these requests."""
         if len(self._batches) == 1:
             return commands.append(*self.first)
         return commands.append_many(self.first.topic, self.first.partition, self._batches)
 
     def responses(self, outcome: Outcome, start: int) -> bytes:
-        """Return the length-prefixed responses to all requests in the run. ``start`` is the log start offset."""
+        """Return the length-prefixed responses to all these requests. ``start`` is the log start offset."""
         error = code(outcome.error)
         length, before, after = _response(self.version, self.first.topic, self.first.partition, error, start)
         parts: list[bytes] = []
@@ -130,7 +132,10 @@ class ProduceRun:
 def _response(
     version: int, topic: bytes, partition: int, error: int, start: int
 ) -> tuple[bytes, bytes, bytes]:
-    """Return the parts that a run's responses share: the length, and the body before and after the base offset."""
+    """Return the parts of a Produce response that are the same for all requests in a ``ProduceRun``.
+
+    These are the length prefix, the body before the base offset, and the body after it.
+    """
     body = write_produce(version, [Produced(PartitionData(topic, partition, b""), error, -1, start)])
     at = _OFFSET_IN_RESPONSE + len(topic)
     return (4 + len(body)).to_bytes(4), body[:at], body[at + 8 :]

@@ -32,7 +32,7 @@ class Snapshotter:
     """Takes a snapshot when enough entries, bytes or time have accumulated, and then compacts the log.
 
     Args:
-        fail: Stops the node with an error, such as a disk failure.
+        fail: A callback that stops the node because of an error, such as a disk failure.
         saved: Called with each new snapshot, so that it can be uploaded.
     """
 
@@ -48,16 +48,22 @@ class Snapshotter:
         self.newest = ready_loop.log.point
         self.seconds = Histogram()
         self.is_read: Callable[[int], bool] = lambda index: False
-        """A callback: whether a transfer or an upload may be reading a snapshot older than the given log index."""
+        """A callback that takes a log index, and returns whether a snapshot from before that index may be in use.
+
+        A snapshot is in use while it is being sent to a follower or uploaded.
+        """
         self.taken = self.freed_bytes = 0
         self._ready_loop, self._folder, self._settings = ready_loop, folder, settings
         self._fail, self._saved = fail, saved
         self._since = time.monotonic() - settings.min_interval_secs
         self._task: asyncio.Task[None] | None = None
         self._thread = ThreadPoolExecutor(1, "raftlog-snapshots")
-        """A dedicated thread, so that applying is not kept paused by client work queued in the default executor."""
+        """A thread only for snapshots.
+
+        In the default executor, a snapshot could wait behind client work while log entries are not being applied.
+        """
         self._unnamed: list[tuple[int, list[Path]]] = []
-        """Files to delete, with the index of the first saved snapshot that no longer refers to them."""
+        """Files to delete, as pairs of (log index of the first saved snapshot that no longer needs them, paths)."""
 
     def tick(self) -> None:
         """Start a snapshot if one is due, compact the log and delete unused files. This is called on every tick."""
@@ -90,7 +96,8 @@ class Snapshotter:
         A snapshot that is already in progress may cover less, in which case a second snapshot is taken.
         """
         applied = self._ready_loop.applied
-        await asyncio.shield(self.take())  # Cancelling the task would leave applying paused.
+        # Shield the task: it pauses the applying of log entries, and would never resume that if it were cancelled.
+        await asyncio.shield(self.take())
         if self.newest.index < applied:
             await asyncio.shield(self.take())
 
@@ -98,7 +105,8 @@ class Snapshotter:
         start, loop = time.perf_counter(), asyncio.get_running_loop()
         ready_loop, machine = self._ready_loop, self._ready_loop.machine
         if ready_loop.stopped:
-            return  # An entry may be only partly applied.
+            # Do not snapshot a stopped node, because its last log entry may be only partly applied.
+            return
         try:
             machine.flush()
             garbage, machine.garbage = machine.garbage, []
@@ -180,7 +188,8 @@ class Snapshotter:
             oldest = upto - self._settings.keep_entries_max
             upto = max(oldest, min([upto, *needed]))
             if upto < self.newest.index and upto - first < self._settings.log_threshold // 2:
-                # Only entire segments can be deleted, so wait for the followers, which will catch up soon.
+                # Only whole WAL segments can be deleted, so dropping these few entries would free little. Wait for
+                # the followers instead, which will catch up soon.
                 return
         if upto >= first:
             self._ready_loop.between_writes(lambda: self._drop(upto))

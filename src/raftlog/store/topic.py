@@ -41,7 +41,7 @@ SETTINGS: Final[Mapping[str, TopicSetting]] = {
 
 @dataclass(slots=True)
 class Topic:
-    """A topic, as one shard stores it.
+    """The part of a topic that one shard (one Raft group) stores.
 
     Attributes:
         count: The number of partitions in all shards.
@@ -78,7 +78,11 @@ class Topic:
         )
 
     def needs_compaction(self, partition: Partition, now_ms: int) -> bool:
-        """Return whether the dirty ratio is high enough, the compaction lag is too long, or tombstones have expired."""
+        """Return whether a partition is due for compaction, which requires the topic to have the compact policy.
+
+        It is due if the uncompacted share of its data has reached ``DIRTY_RATIO``, if it has uncompacted data and
+        was last compacted at least max.compaction.lag.ms ago, or if it has expired tombstones.
+        """
         if not self.has_policy("compact"):
             return False
         is_held_up = partition.transactions.decided_end(partition.end) <= partition.compacted.end

@@ -1,4 +1,7 @@
-"""Extends the downtime limit for faults in quick succession, because each one restarts the manager's timeouts."""
+"""Extends the downtime limit if faults follow each other quickly.
+
+Each new fault restarts the cluster manager's timeouts, so the recovery legitimately takes longer.
+"""
 
 from __future__ import annotations
 
@@ -23,8 +26,8 @@ TAKES_DOWN: Final = frozenset(
 def judged_per_fault(judge: Callable[[History, float], Finding], history: History, limit: float) -> Finding:
     """Return the downtime finding, with a longer limit if further faults interrupted the cluster's recovery.
 
-    The failure stands if the limit is also exceeded within one undisturbed period, between faults or after
-    the last.
+    The limit is not extended if the downtime also exceeds it within a single period in which no new fault occurred,
+    whether between two faults or after the last.
 
     Args:
         judge: Checks a history's downtime against a limit in seconds.
@@ -49,9 +52,10 @@ def judged_per_fault(judge: Callable[[History, float], Finding], history: Histor
 
 
 def _setbacks(history: History) -> list[tuple[int, int]]:
-    """Return (start, end) for each fault that removed a member, in order of start.
+    """Return (start, end) in ns for each fault that took a member down or partitioned the network, sorted by start.
 
-    The end is the time until which several members were down. It equals the start if only one member was down.
+    The end is not when the fault was healed, but when several members stopped being down at once. It equals the
+    start if only one member was down.
     """
     faults = [
         fault for fault in history.faults if fault.fault in TAKES_DOWN or fault.fault == "net_partition"

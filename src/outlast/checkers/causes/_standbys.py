@@ -27,14 +27,16 @@ def standby_reasons(
     """Return why each standby was not promoted, or () if a failover happened or was not needed.
 
     Args:
-        search: The search for the cause of a symptom whose subject is the primary.
-        rules: The rules that recognise why the manager skips a standby. If there are none, the result is ().
-        detection: The line that shows that the manager declared the primary failed.
+        search: The log search for a symptom, such as an outage, that concerns the primary.
+        rules: The rules that recognise why the cluster manager did not promote a standby. If there are none, the
+            result is ().
+        detection: The pattern of the log line with which the cluster manager declares that the primary has failed.
     """
     symptom = search.symptom
     if symptom.kind not in ("outage", "no-failover") or not symptom.node or "new-primary" in symptom.facts:
         return ()
-    is_sharded = search.settings.get("shards", "1") != "1"  # the probes do not show whose standby a node is
+    # Sharded clusters are skipped, because the probes do not show which shard a standby belongs to.
+    is_sharded = search.settings.get("shards", "1") != "1"
     was_detected = detection is not None and search.moment_ns(detection) is not None
     was_due = was_detected or symptom.kind == "no-failover" or "no-primary" in symptom.facts
     if not rules or is_sharded or ("primary-stayed" in symptom.facts and not was_due):
@@ -43,7 +45,8 @@ def standby_reasons(
     lines = [line for line in search.lines if line.at_ns <= period.end_ns]
     reasons = []
     for node, roles in sorted(_late_roles(period, history).items()):
-        # Skip the old primary, and any node that is only ever a primary, such as a witness with its own database.
+        # Skip the old primary. Also skip a node that was a primary in every probe, such as a repmgr witness, which
+        # runs its own database.
         if node == period.node or set(roles) == {"primary"}:
             continue
         own = replace(search, symptom=replace(period, node=node), lines=lines)
@@ -53,7 +56,11 @@ def standby_reasons(
 
 
 def fits_reasons(wanted: Sequence[str], reasons: Sequence[StandbyReason]) -> bool:
-    """Return whether the reasons why standbys were not promoted meet a cause rule's ``standbys`` condition."""
+    """Return whether the standbys were left unpromoted for the reasons that a cause rule requires.
+
+    ``wanted`` holds the reason IDs from the rule's ``standbys`` condition. Every standby's reason must be among
+    them, and at least one standby must have the first. An empty ``wanted`` always matches.
+    """
     found = {reason.rule for reason in reasons}
     return not wanted or (wanted[0] in found and found.issubset(wanted))
 
@@ -64,7 +71,7 @@ def are_known(reasons: Sequence[StandbyReason]) -> bool:
 
 
 def with_reasons(cause: Cause, reasons: tuple[StandbyReason, ...], rules: Sequence[StandbyRule]) -> Cause:
-    """Add to a cause why each standby was not promoted.
+    """Return the cause, with each standby's reason for not being promoted attached to it.
 
     If the cause has no remedy, add the remedies for those reasons.
     """
@@ -81,10 +88,11 @@ def with_reasons(cause: Cause, reasons: tuple[StandbyReason, ...], rules: Sequen
 
 
 def _unaided_until_ns(symptom: Symptom, history: History) -> int:
-    """Return when Outlast brought the primary back, or else the symptom's end.
+    """Return when Outlast healed a fault on the primary, or the end of the symptom if that is earlier.
 
-    What the standbys log after that is about the primary's return. A healing in the first half of the period is
-    ignored, because the standbys then had most of the period to act on it.
+    After this time, the standbys' logs describe the primary's return and no longer explain the missing failover. A
+    fault that was healed in the first half of the symptom's period is ignored, because the standbys then had most
+    of the period to react.
     """
     halfway_ns = (symptom.start_ns + symptom.end_ns) // 2
     healings_ns = (

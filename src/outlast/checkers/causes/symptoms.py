@@ -23,25 +23,26 @@ from outlast.units import NS_PER_S
 PROBE_DELAY_NS: Final = 3 * NS_PER_S // 2
 """The longest time that a probe takes to notice that a server has stopped responding."""
 SLOW_ROUTE_NS: Final = 2 * NS_PER_S
-"""The minimum time that clients must take to reach a working primary for the route to count as slow.
+"""The minimum delay, from a primary being ready until the outage ends, for the clients' route to count as slow.
 
-The clients' delay must also be at least a third of the outage, unless a failover happened and the outage never
-ended.
+The route is how clients find the primary, such as through a proxy. The delay must also be at least a third of the
+outage, unless a failover happened and the outage never ended.
 """
 
 
 @dataclass(frozen=True, slots=True)
 class Symptom:
-    """A problem that cause rules are matched against.
+    """A problem in a run, such as an outage or lost writes, in the form that the rules for finding its cause examine.
 
     Attributes:
         kind: What went wrong.
-        node: The subject, which is the node that the finding is about or the primary at ``start_ns``. It is
-            "" if there is none.
+        node: The node that the problem concerns: the one that the finding names, or the primary at ``start_ns``. It
+            is "" if there is none.
         start_ns: When the problem began.
         end_ns: When it ended.
-        facts: What the probes saw in that period.
-        outcome: A clause about which node ended up as the primary.
+        facts: Labels for what happened in that period, such as ``new-primary``, derived from the probes of the
+            nodes and from the clients' operations.
+        outcome: Text for the report that says which node ended up as the primary.
         serving_ns: When a node was promoted or the primary came back, or 0 if neither happened.
         stale_node: The node that was promoted after missing a failover, if ``facts`` has ``stale-node-promoted``.
     """
@@ -57,7 +58,10 @@ class Symptom:
 
 
 def symptoms_of(finding: Finding, history: History) -> list[Symptom]:
-    """Return the symptoms of a finding that does not pass: one for each node that it is about, or none."""
+    """Return the symptoms of a finding that does not pass.
+
+    A finding about lagging nodes or stale reads gives one symptom for each node. Any other gives at most one.
+    """
     kind = _kind(finding)
     if kind in ("node-behind", "stale-reads"):
         return [_about_node(kind, node, finding, history) for node in _named_nodes(finding, history)]
@@ -73,8 +77,8 @@ def symptoms_of(finding: Finding, history: History) -> list[Symptom]:
         return []
     symptom = _about_primary("outage", history, *window, has_ended=has_ended)
     for stale in stale_promotions(history):
-        # A later promotion of a stale node discards the intermediate timeline. The writes on that timeline are
-        # lost, so its whole lifetime is part of the outage.
+        # Suppose that a failover restored service, and that a node that had missed this failover was promoted
+        # later. The writes between the two promotions are then lost, so that time is part of the outage too.
         if 0 < symptom.serving_ns < stale.at_ns <= symptom.end_ns + NS_PER_S:
             return [_with_stale_node(symptom, stale)]
     return [symptom]
@@ -96,13 +100,13 @@ def _kind(finding: Finding) -> SymptomKind | None:
 
 
 def _moment(finding: Finding, key: str, history: History) -> int | None:
-    """Return a time from the details of the finding's first evidence, converted to monotonic nanoseconds, or None."""
+    """Return the time that the finding's first piece of evidence gives under ``key``, in monotonic ns, or None."""
     seconds = finding.evidence[0].details.get(key) if finding.evidence else None
     return history.start_ns + int(seconds * NS_PER_S) if isinstance(seconds, int | float) else None
 
 
 def _named_window(finding: Finding, history: History) -> tuple[int, int] | None:
-    """Return the period of an outage, a stale read or a fault from the finding's first evidence, or None."""
+    """Return the period that the finding's first piece of evidence gives, in monotonic ns, or None if it has none."""
     for first, last in (("from_s", "until_s"), ("start_s", "end_s")):
         start_ns, end_ns = _moment(finding, first, history), _moment(finding, last, history)
         if start_ns is not None:
@@ -113,8 +117,8 @@ def _named_window(finding: Finding, history: History) -> tuple[int, int] | None:
 def _outage_window(finding: Finding, history: History) -> tuple[int, int] | None:
     """Return the period that a finding names, or else the longest gap between acknowledgements.
 
-    The result is None if that gap is shorter than a second or accounts for less than half of the failed
-    operations.
+    The result is None if that gap is shorter than a second, or accounts for less than half of the failed
+    operations. If the run had only one kind of fault, the failures in all gaps of a second or more count.
     """
     if (named := _named_window(finding, history)) is not None:
         return named
@@ -143,17 +147,17 @@ def _probes(history: History) -> list[NodeObservation]:
 def _about_primary(
     kind: SymptomKind, history: History, start_ns: int, end_ns: int, *, has_ended: bool = True
 ) -> Symptom:
-    """Return a symptom whose subject is the primary at ``start_ns``, with what happened to it until ``end_ns``.
+    """Return a symptom that describes what happened to the primary between ``start_ns`` and ``end_ns``.
 
-    The possible facts are:
+    The symptom's node is the primary at ``start_ns``. Its ``facts`` are chosen from these labels:
 
     - ``primary-stayed``: It responded as the primary throughout, apart from brief gaps.
     - ``same-primary``: It went down and came back as the primary.
     - ``new-primary``: Another node was promoted.
     - ``no-primary``: It did not come back, and no other node was promoted.
     - ``slow-route``: Clients were slow to reach the node that came back or was promoted.
-    - ``clients-hung``: An operation that was sent before that node was ready was still in flight halfway
-      through that delay.
+    - ``clients-hung``: In addition to ``slow-route``, an operation that was sent before that node was ready was
+      still in flight halfway between that time and ``end_ns``.
     - ``takeover``: Another node was promoted, and clients reached it promptly.
     """
     probes = _probes(history)
@@ -227,8 +231,8 @@ def _missed_a_probe(own: list[NodeObservation], start_ns: int, end_ns: int) -> b
 def _unwanted_failovers(finding: Finding, history: History) -> list[Symptom]:
     """Return a symptom for the first promotion that a finding reports as unwanted.
 
-    Its period ends with the promotion. It starts with the last fault before it or, if there was none, with
-    the first sample of a primary.
+    The symptom's period ends with the promotion. It starts with the last fault before the promotion or, if there
+    was none, with the first probe that saw a primary.
     """
     named = _named_nodes(finding, history)
     primaries = [seen for seen in _probes(history) if seen.role == "primary"]
@@ -253,8 +257,8 @@ def _named_nodes(finding: Finding, history: History) -> list[str]:
 def _about_node(kind: SymptomKind, node: str, finding: Finding, history: History) -> Symptom:
     """Return a symptom for the period in which a node should have been following the primary.
 
-    Whatever held the node back before that period is not the cause. For stale reads, the fact ``standby``
-    means that the node had been a standby in every sample until then.
+    The period is limited in this way because earlier events are not the cause of the node's lag. For stale reads,
+    the symptom gets the label ``standby`` if every probe until the end of the period saw the node as a standby.
     """
     start_ns = first_fault_ns(history)
     if kind == "stale-reads" or finding.name == "replay_lag":
@@ -275,12 +279,12 @@ def _about_node(kind: SymptomKind, node: str, finding: Finding, history: History
 def _about_writes(kind: SymptomKind, finding: Finding, history: History) -> list[Symptom]:
     """Return a symptom for lost writes or split brain, based on the first offending write.
 
-    Its period starts with the fault that was active at the time, and ends with the write or the next
-    promotion, whichever is later. Three facts are added to those of ``_about_primary``:
+    The symptom's period starts with the fault that was active at the time. It ends with the write or the next
+    promotion, whichever is later. Its ``facts`` come from ``_about_primary``, and may also have these labels:
 
     - ``late-writes``: The node acknowledged writes after another node was promoted.
-    - ``old-primary-returned``: A primary took the leader lock although a newer timeline had begun, and the
-      write was made on one of these two timelines.
+    - ``old-primary-returned``: A primary on an old timeline took the leader lock although a newer timeline had
+      begun. The write was made on the newer timeline, or on the old one after that primary returned.
     - ``stale-node-promoted``: A node that had never been on the write's timeline was promoted.
     """
     ops = history.ops
@@ -308,7 +312,8 @@ def _about_writes(kind: SymptomKind, finding: Finding, history: History) -> list
             facts.add("old-primary-returned")
     symptom = replace(symptom, node=ops.node_name(first) or symptom.node, facts=frozenset(facts))
     for stale in stale_promotions(history):
-        # The stale node's new timeline can have the same number as the timeline that the node missed.
+        # A write on the promoted node itself counts too. That node's new timeline can have the same number as the
+        # timeline that it missed, so the number does not tell the two apart.
         is_own_write = kind == "two-writers" and stale.node == symptom.node
         if stale.reached < timeline and (at_ns < stale.at_ns or is_own_write):
             return [_with_stale_node(replace(symptom, end_ns=stale.at_ns), stale)]
@@ -316,9 +321,10 @@ def _about_writes(kind: SymptomKind, finding: Finding, history: History) -> list
 
 
 def _with_stale_node(symptom: Symptom, stale: StalePromotion) -> Symptom:
-    """Add the fact ``stale-node-promoted`` to a symptom, and remove the facts that blame the route.
+    """Mark a symptom as caused by the promotion of a stale node, one that had missed an earlier failover.
 
-    The clients did reach a primary, but the promotion of the stale node discarded that primary's writes.
+    The labels that blame the clients' connections (``slow-route`` and ``clients-hung``) are removed. The clients
+    did reach a primary, but the promotion of the stale node discarded that primary's writes.
     """
     facts: set[Fact] = {fact for fact in symptom.facts if fact not in ("slow-route", "clients-hung")}
     facts.add("stale-node-promoted")

@@ -50,7 +50,8 @@ class SessionGuarantees:
             here = (int(ops.process[index]), int(ops.key[index]))
             if here != session:
                 session, newest = here, {}
-            version = int(ops.value[index])  # nil is NONE, which is less than every version
+            # A read that found no value gives NONE, which is less than every version.
+            version = int(ops.value[index])
             kind = "non-monotonic-read" if is_read[index] else "missed-own-write"
             if is_read[index]:
                 for name, (known, by) in newest.items():

@@ -43,24 +43,31 @@ _SLICE_STEPS = 20_000
 
 
 _EXPLAINED_OPS = 20_000
-"""The largest object, in operations, that is searched for a better explanation of a polynomial test's violation."""
+"""The most operations that an object may have for the checker to search for a better explanation of a violation.
+
+This applies to violations that one of the polynomial-time tests has already found.
+"""
 
 _EXPLAIN_STEPS = 200
-"""The base step budget of the short search that tries to explain a violation that a polynomial test found.
+"""The base number of steps for the short search that explains a violation found by a polynomial-time test.
 
-The search may take two more steps for each operation.
-
-The search may explore two more for each operation.
+The search may take two further steps for each operation on the object.
 """
 
 RIVALS: Final[dict[str, tuple[str, Callable[[ObjectHistory], Rival | None]]]] = {
     "queue": ("pairing enqueues with dequeues", search_pairs),
     **dict.fromkeys(("register", "cas-register", "multi-register", "set"), ("a SAT solver", solve)),
 }
-"""For each model, a second algorithm that races the general search: its name for messages, and its factory."""
+"""For each model, an alternative algorithm that runs in turns with the general search, until either has an answer.
+
+Each entry holds the algorithm's name for messages, and a function that starts it.
+"""
 
 _HARD_STEPS = 5
-"""The number of configurations per linearized operation at which the search is slow enough to start a rival."""
+"""How slow the general search must be before the alternative algorithm in ``RIVALS`` is started.
+
+The unit is search steps per operation that the search has managed to put in order.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,8 +93,9 @@ class Linearizable:
     def check(self, history: History, deadline: int) -> Finding:
         """Check a history. The verdict is ``unknown`` if the search runs out of time or memory.
 
-        Raises HistoryError for values that the model rejects. A healthy history takes about 2 µs per operation; the
-        worst case is exponential in the number of concurrent operations. search.py lists the sources.
+        Raises HistoryError for values that the model rejects. A typical valid history takes about 2 µs per
+        operation; the worst case is exponential in the number of concurrent operations. search.py cites the
+        algorithm's sources.
         """
         with pause_gc():
             return self._check(history.ops, deadline)
@@ -163,7 +171,7 @@ def _passed(ops: Ops, decision: Decision | None, races: list[_Race]) -> str:
 
 
 def _violated(model: Model, ops: Ops, decision: Decision, deadline: int) -> Evidence:
-    """Return the evidence for a violation that a polynomial test found.
+    """Return the evidence for a violation that one of the polynomial-time tests found.
 
     If a short search finds a violation too, the evidence starts with the search's explanation.
     """
@@ -188,11 +196,11 @@ def _violated(model: Model, ops: Ops, decision: Decision, deadline: int) -> Evid
 
 @dataclass(slots=True)
 class _Race:
-    """The general search for one object, together with a second algorithm (the *rival*) that races it.
+    """Checks one object with two algorithms in turns: the general search, and an alternative called the *rival*.
 
     Attributes:
         winner: The rival's name if it answered first, or else "".
-        unexplained: The operations whose results no order explains, according to the rival.
+        unexplained: If the rival found a violation, the operations whose results are impossible in every order.
         rival_bytes: The memory that the rival uses.
     """
 
@@ -209,7 +217,7 @@ class _Race:
     """
 
     def run(self) -> bool | None:
-        """Run a slice of the search and of its rival.
+        """Run the general search for ``_SLICE_STEPS`` steps, then give the alternative algorithm a turn if one is due.
 
         Return whether the object is linearizable, or None if undecided.
         """
@@ -234,7 +242,7 @@ class _Race:
         return None
 
     def drop_rival(self) -> None:
-        """Stop the rival and free its memory."""
+        """Stop the alternative algorithm and free its memory. The general search is not affected."""
         self._rival, self.rival_bytes = None, 0
 
 

@@ -1,4 +1,4 @@
-"""Estimates when each transaction committed, to give ``guessed_order`` its first guess at the version order.
+"""Estimates when each transaction committed. ``guessed_order`` uses this to guess the order of each key's writes.
 
 A transaction takes effect between its invocation and its acknowledgement, after the versions that it read were
 written and before they were overwritten. The algorithm propagates these bounds for a few rounds, because each
@@ -7,7 +7,8 @@ possible commit time gives nearly the right order. The cost is O(m log m).
 
 The estimates do not have to be correct, because ``guessed_order`` finds and repairs any errors.
 
-Source: Gibbons and Korach, "Testing Shared Memories" (SIAM J. Computing 1997), for the zones of versions.
+Source: Gibbons and Korach, "Testing Shared Memories" (SIAM J. Computing 1997), for the *zone* of a version, which
+is the period in which it must have been the current value.
 """
 
 from __future__ import annotations
@@ -31,15 +32,16 @@ _CHAIN: Final = 8
 
 @dataclass(frozen=True, slots=True)
 class Accesses:
-    """Which transaction wrote and read each version, as arrays.
+    """Arrays that record which transactions wrote and read each version, that is, each value that a key has had.
 
     Attributes:
-        n: The number of transactions. As a writer, n stands for a key's initial state.
+        n: The number of transactions. In ``writer``, the value n stands for a key's initial state, which no
+            transaction wrote.
         key, writer: One entry per version. The versions of a key are adjacent, and its initial state is
             first.
         reader, version: One entry per read, with its transaction and the index of the version that it saw.
-        earlier, later: One entry per known dependency, in which ``later`` read or overwrote a write of
-            ``earlier``.
+        earlier, later: One entry per known dependency. The transaction in ``later`` read or overwrote a write of
+            the transaction in ``earlier``.
     """
 
     n: int
@@ -52,7 +54,7 @@ class Accesses:
 
     @classmethod
     def of(cls, order: OpenOrder, reads: list[tuple[int, int, int]], among: list[int]) -> Accesses:
-        """Return the accesses of the transactions in ``among``, which must share no keys with the others.
+        """Return the reads and writes of the transactions in ``among``, which must share no keys with any others.
 
         O(m log m).
         """
@@ -125,7 +127,7 @@ class _Bounds:
 
 
 def _overwritten(a: Accesses, committed: _Bounds, never: int) -> I64:
-    """Return the time by which each version was certainly overwritten by a writer that must come after it."""
+    """Return, for each version of a key, a time by which a later write had certainly replaced it, or ``never``."""
     span = never + _STEPS
     first, last = committed.first[a.writer], committed.last[a.writer]
     order = np.argsort(a.key * span + first, kind="stable")
@@ -142,9 +144,10 @@ def _overwritten(a: Accesses, committed: _Bounds, never: int) -> I64:
 
 
 def _leave_zones(a: Accesses, committed: _Bounds, started: _Bounds, fresh: Mask, never: int) -> None:
-    """Lower a writer's latest commit time if it falls in another version's zone, so that the writer comes first.
+    """Lower the latest commit time of each writer that would otherwise commit inside another version's zone.
 
-    A zone is the period in which a version must have been current, so no other write can have committed then.
+    A version's zone is the period in which it must have been its key's current value. No other write of the key can
+    have committed then, so the writer's latest commit time is moved to before the zone.
     """
     span = never + _STEPS
     until = committed.first[a.writer].copy()

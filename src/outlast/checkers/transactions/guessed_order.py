@@ -1,12 +1,14 @@
-"""Decides whether a valid version order exists, for histories of any size, by repairing a guess.
+"""Decides whether the writes of each key can be ordered so that a history satisfies its consistency level.
+
+Such an order is called a version order. This module handles histories of any size, by repairing a guess.
 
 The algorithm guesses an order and searches the resulting dependency graph for cycles. If there are none, the
 guess proves that an order exists. Otherwise each cycle becomes a clause, which states that the guesses behind
 its edges cannot all be right, and a SAT solver proposes new guesses. If the clauses are unsatisfiable, no
 order exists.
 
-If the level does not require real-time order, real time is treated as one more guess. Most databases preserve
-real-time order, and assuming it keeps the other guesses close to the truth.
+If the consistency level does not require real-time order, real time is treated as one more guess. Most databases
+preserve real-time order, and assuming it keeps the other guesses close to the truth.
 
 Each round rebuilds the graph. A good first guess needs few rounds, but the worst case is exponential.
 
@@ -43,7 +45,7 @@ A label p ≥ 0 is the guess that the version at position p comes before the one
 guess that transaction t respects real time.
 """
 _NODES: Final = 300_000
-"""The number of nodes that one pass of the search for cycles may visit."""
+"""The maximum number of graph nodes that one pass of the search for cycles may visit."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +69,7 @@ class _Edges:
 
 
 class GuessedOrder:
-    """One search for a valid version order.
+    """Searches for a valid version order: an order of each key's writes that causes no forbidden dependency cycle.
 
     Args:
         accesses: The reads and writes of the transactions that took effect.
@@ -85,8 +87,8 @@ class GuessedOrder:
         last, stale = last_instants(history, accesses, snapshot=snapshot)
         self._free = stale  # The transactions that are exempt from real-time order.
         txns = history.txns
-        # _at[p] is the version at position p of the current guess. _follows lists the positions whose
-        # successor has the same key.
+        # The current guess is a list of all versions, grouped by key, and _at[p] is the version at position p.
+        # _follows lists each position p for which the versions at p and p + 1 belong to the same key.
         self._at = np.lexsort(
             (txns.invoke_pos[accesses.writer % len(txns)], last[accesses.writer], accesses.key)
         )
@@ -103,8 +105,8 @@ class GuessedOrder:
             np.tile(begins, 1 + snapshot).tolist(),
             np.tile(ends, 1 + snapshot).tolist(),
         )
-        # The SAT variable, from 1, for each pair of versions of a key, and for (−1, t), the guess that
-        # transaction t respects real time.
+        # Maps each guess to its SAT variable, numbered from 1. The key (a, b) is the guess that version a comes
+        # before version b. The key (−1, t) is the guess that transaction t respects real time.
         self._guesses: dict[tuple[int, int], int] = {}
         # Each clause, with the transactions of its cycle.
         self._causes: list[tuple[list[int], list[int]]] = []
@@ -146,7 +148,8 @@ class GuessedOrder:
         kept = (self._known.label >= _KNOWN) | ~self._free[np.minimum(-2 - self._known.label, a.n - 1)]
         edges = self._known.where(kept) + overwrites
         nodes = self._nodes
-        # Anti-dependencies lead to a second copy of each node, which has no outgoing anti-dependencies.
+        # Snapshot isolation allows cycles with two consecutive anti-dependencies. To hide those cycles, each
+        # anti-dependency leads to a second copy of its target node, and the copy has no outgoing anti-dependencies.
         if self._snapshot:
             again = edges.where(edges.src < a.n)
             edges += _Edges(again.src + nodes, again.dst, again.label)
@@ -159,7 +162,7 @@ class GuessedOrder:
         return edges.where((labels[edges.src] == labels[edges.dst]) & cyclic[labels[edges.src]])
 
     def _contradictions(self, edges: _Edges) -> Iterator[tuple[list[int], list[int]]]:
-        """Yield clauses that the current guesses violate, each with the transactions of the cycle that it forbids."""
+        """Find cycles among ``edges``. For each, yield a SAT clause that forbids it, and the cycle's transactions."""
         after: dict[int, list[tuple[int, int]]] = defaultdict(list)
         for source, target, label in zip(*(column.tolist() for column in edges.columns), strict=True):
             after[source].append((target, label))
@@ -195,12 +198,12 @@ class GuessedOrder:
     def _way(
         self, after: dict[int, list[tuple[int, int]]], start: int, goal: int, until: int, most: int
     ) -> tuple[list[tuple[int, int]] | None, int]:
-        """Return the shortest path from ``start`` to ``goal`` or None, and the number of nodes that were visited.
+        """Return the shortest path from ``start`` to ``goal`` (None if none was found), and the count of visited nodes.
 
         The path is a list of (node, label of the edge into it), and excludes the start.
 
         Args:
-            until: Nodes that begin after this event position are skipped.
+            until: A position in the history's sequence of events. Nodes that begin after it are skipped.
             most: The maximum number of nodes to visit.
         """
         begins = self._begins
@@ -290,11 +293,13 @@ class GuessedOrder:
 
 
 def _moved(pairs: list[tuple[int, int]]) -> Iterator[tuple[int, list[int], list[int]]]:
-    """Yield the ranges of versions that must be reordered to satisfy these (first, then) pairs of positions.
+    """Yield the ranges of the current version order that must be rearranged to satisfy ``pairs``.
 
-    Each result is (start of the range, its positions in their new order, cycle). The cycle is empty if the
-    range could be ordered. Otherwise it lists positions that must each come before the next, and the last
-    before the first.
+    A pair (first, then) holds two positions, and requires the version at ``first`` to precede the one at ``then``.
+
+    Each result is (start of the range, its positions in their new order, cycle). The cycle is empty if the range
+    could be ordered. Otherwise the pairs contradict each other, and it lists positions such that each must come
+    before the next, and the last before the first.
     """
     stretches: list[list[int]] = []
     for then, first in sorted((then, first) for first, then in pairs if first > then):
@@ -330,7 +335,7 @@ def _moved(pairs: list[tuple[int, int]]) -> Iterator[tuple[int, list[int], list[
 def _known(history: OpenOrder, accesses: Accesses, variant: str) -> tuple[_Edges, int]:
     """Return the edges that do not depend on the version order, and the number of nodes.
 
-    If the level does not require real-time order, the real-time edges are still included, but are labelled as
+    If ``variant`` does not require real-time order, the real-time edges are still included, but are labelled as
     guesses that the solver may drop.
     """
     txns, n = history.txns, accesses.n

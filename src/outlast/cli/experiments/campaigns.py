@@ -260,8 +260,8 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> tuple[CampaignPlan, 
         name, where = own.pop(DRILL, names[0]), replace(options, system=own.pop(SYSTEM, system))
         overrides = [*fixed, *(f"{key}={value}" for key, value in own.items())]
         try:
-            # Chaos draws different faults for each run, so only the cluster goes into the digest that --resume
-            # compares.
+            # The return value goes into the digest by which --resume recognises a campaign. For chaos, return only
+            # the cluster, because each run draws different faults.
             if is_chaos:
                 chaos_specs.append(chaos.plan(name, duration_s, where, overrides)[1])
                 return to_document(chaos_specs[-1])
@@ -270,7 +270,8 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> tuple[CampaignPlan, 
             refused.append(cell)
             if len(refused) == len(cells):
                 raise
-            # Continue with the other cells. This cell's first run will be refused too, which marks it as skipped.
+            # This combination of settings cannot run, but others may. Its first run will be refused in the same
+            # way, and the campaign then marks the combination as skipped.
             return None
         found.append((planned.drill, spec))
         return to_document(planned.drill), to_document(spec)
@@ -330,7 +331,10 @@ def _drills(what: Sequence[str], options: CampaignOptions) -> tuple[list[str], C
 
 
 def _from_anywhere(source: str) -> str:
-    """Make a file's path absolute, so that a campaign can resume from another directory. Leave a name unchanged."""
+    """Return a file's absolute path, so that a campaign can resume from another directory.
+
+    If ``source`` is not a file, such as the name of a preset or drill, it is returned unchanged.
+    """
     return str(Path(source).absolute()) if Path(source).is_file() else source
 
 

@@ -196,7 +196,10 @@ def _check_able(cluster: Cluster, times: SoakTimes) -> None:
 
 
 def _document(report: RunReport) -> dict[str, JSON]:
-    """Return what ``--json`` prints: the soak's measurements, its pass criteria, and its report in the drill format."""
+    """Return the document that ``--json`` prints.
+
+    It has the soak's measurements, its pass criteria, and a report in the same format as a drill's.
+    """
     shown = ("name", "verdict", "summary", "value", "limit", "margin")
     documents = [check.to_document() for check in report.checks]
     return {

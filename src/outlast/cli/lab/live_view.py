@@ -53,9 +53,9 @@ class Watched:
         self._rates: deque[float] = deque(maxlen=RATES_KEPT)
 
     async def look(self) -> tuple[str, RenderableType, str]:
-        """Sample the lab. Return a headline, the body for a terminal, and a one-line summary for other output.
+        """Sample the lab. Return a headline, a live display for a terminal, and a one-line summary for plain output.
 
-        The summary omits the figures, so that it changes only when something has happened.
+        The summary omits rates and counts, so that it changes only when something has happened.
         """
         cluster = self._cluster
         view = await cluster.view()

@@ -62,8 +62,8 @@ def parse_yaml(
     Args:
         tags: Whether to ignore tags instead of rejecting them. A tagged scalar is then read as a string. This mode
             is for files of programs that use YAML 1.1, so it also reads 0600 as octal.
-        repeated: An output list that makes duplicate keys legal: the last value wins, as in PyYAML. Each overridden
-            key is appended to the list with its line number.
+        repeated: If a list is passed, duplicate keys are allowed, and the last value wins, as in PyYAML. Each
+            overridden key is appended to the list with its line number.
     """
     read = _parsed if len(text) <= _CACHED_CHARS_MAX else _parsed.__wrapped__
     value, lines, overridden = read(text, tags=tags, may_repeat=repeated is not None)
@@ -98,7 +98,10 @@ class _Builder:
         self._anchors: dict[str, object] = {}
         self._lines: Lines = {}
         self._key_lines: dict[int, tuple[object, dict[str, int]]] = {}
-        """Each mapping and the lines of its keys, by the mapping's id(). The reference prevents reuse of the id."""
+        """Each parsed mapping and the line numbers of its keys, by the mapping's id().
+
+        The mapping itself is stored so that it stays alive, because Python could otherwise reuse its id.
+        """
         self._inherited = 0
 
     def document(self) -> tuple[object, Lines]:
@@ -145,7 +148,9 @@ class _Builder:
             if not isinstance(event, ScalarEvent) or (event.tag is not None and not self._tags):
                 raise ReadError("a key must be a plain string", _line(event))
             key = event.value
-            if event.implicit[0] and key.startswith("\u00a0"):  # it would silently move to an outer mapping
+            # YAML does not treat no-break spaces as indentation, so the key would silently land in an outer
+            # mapping.
+            if event.implicit[0] and key.startswith("\u00a0"):
                 raise ReadError("the line is indented with no-break spaces", _line(event))
             if key == "<<" and event.implicit[0]:
                 if parents is not None:

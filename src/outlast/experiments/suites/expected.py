@@ -1,4 +1,7 @@
-"""Compares a test's result with what it is expected to find: a system's known weakness, or a case's ``expected``."""
+"""Compares the result of a suite's test with the failure that the test is expected to find.
+
+The expectation comes from the system's list of known weaknesses, or from the test's own ``expected`` field.
+"""
 
 from __future__ import annotations
 
@@ -29,8 +32,8 @@ class Case:
 
     Attributes:
         sets: Settings of the cluster or the drill, as ``key=value`` strings.
-        expected: What the case is expected to find. None means that it must pass, for example because it is the
-            control for another case.
+        expected: The failure that the case is expected to find. None means that it must pass, for example because
+            it is the control experiment for another case.
     """
 
     name: str
@@ -66,12 +69,15 @@ def expected_of(drill: str, spec: ClusterSpec) -> Expected | None:
 
 
 def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
-    """Return a test's report with its expectation applied. It is unchanged if there is none or the test was skipped.
+    """Return a test's report, with its verdict adjusted for the failure that the test is expected to find.
+
+    The report is unchanged if ``expected`` is None or the test was skipped.
 
     If only the expected checks failed, the verdict is ``pass``, and ``expectation`` holds the run's own result.
-    However, an undecided check may hide a second failure, so the test takes that check's verdict. This does not
-    apply if the check is undecided because of overload, or is allowed to fail anyway. The checks in
-    ``_MUST_BE_DECIDED`` validate the experiment itself, and must be decided even if they are allowed to fail.
+
+    However, an undecided check (``unknown`` or ``invalid``) may hide a second failure, so the test then takes that
+    check's verdict. An undecided check is ignored if overload caused it, or if it was expected to fail anyway. The
+    second exception does not cover the checks in ``_MUST_BE_DECIDED``, which validate the experiment itself.
     """
     if expected is None or isinstance(member, SkippedReport):
         return member

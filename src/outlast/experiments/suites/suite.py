@@ -1,4 +1,6 @@
-"""Runs a suite: first its checks, then its drills, then its cases. The result is one verdict.
+"""Runs a suite of tests, and combines their results into one verdict.
+
+The tests run in this order: checks (Python functions), drills, and cases (drills with their own settings).
 
 The suite continues whatever happens in a test, and every test that ran and did not pass is stored. A drill that
 finds a known weakness of the system passes, and reports what it found. A test that needs a missing capability,
@@ -180,7 +182,7 @@ _NOT_BEGUN: Final = partial(SkippedReport, reason="the suite ended before this t
 
 @dataclass(frozen=True, slots=True)
 class _Member:
-    """A drill or case of a suite, ready to run.
+    """A test of a suite that runs a drill, with the drill planned and its cluster chosen.
 
     Attributes:
         source: The preset or cluster file, for the replay command.
@@ -231,7 +233,10 @@ def _with_fast_forward(members: list[_Member], suite: Suite, request: RunRequest
 def _on_own_system(name: str, suite: Suite, request: RunRequest) -> _Member:
     """Plan a drill that applies to only one system, and mark it as skipped if the user chose another system.
 
-    If the user names the drill's own system, the drill keeps the preset that it specifies.
+    An attached cluster does not count as another system.
+
+    If ``--system`` names the system that the drill is written for, the option is ignored, so that the drill runs on
+    the preset that it specifies.
     """
     plain = _member(name, suite, RunRequest(seed=request.seed))
     own = plain.spec.system
@@ -242,7 +247,7 @@ def _on_own_system(name: str, suite: Suite, request: RunRequest) -> _Member:
 
 
 def _routed(spec: ClusterSpec, drill: DrillSpec) -> tuple[ClusterSpec, str]:
-    """Add the proxy that the drill's route needs.
+    """Add the proxy, if any, through which the drill's clients connect.
 
     Return the cluster and "", or the unchanged cluster and the reason why the proxy is unavailable.
     """
@@ -267,7 +272,10 @@ def _of_case(case: Case, suite: Suite, request: RunRequest) -> _Member:
 
 
 def _cluster(request: RunRequest, suite: Suite, drill: DrillSpec | None) -> ClusterSpec:
-    """Return the cluster for a drill or for checks. The user's options override those of the drill and the suite."""
+    """Return the cluster spec for a drill, or for the suite's checks if ``drill`` is None.
+
+    The user's options override the settings of the drill and of the suite.
+    """
     if request.lab is not None:
         running = lookup.attach(request.lab, "load").spec
         require_loaded(drill.cluster.settings if drill else {}, running)
@@ -285,7 +293,7 @@ def _cluster(request: RunRequest, suite: Suite, drill: DrillSpec | None) -> Clus
 def _cluster_of_check(
     check: SuiteCheck, suite: Suite, request: RunRequest, shared: ClusterSpec
 ) -> ClusterSpec:
-    """Return the cluster that the suite's checks share, unless this check has settings of its own."""
+    """Return the cluster spec for a check: ``shared``, or a separate spec if the check has its own settings."""
     if not check.settings:
         return shared
     try:
@@ -299,7 +307,7 @@ def _cluster_of_check(
 
 
 def _monitored(spec: ClusterSpec, suite: Suite) -> ClusterSpec:
-    """Return the cluster with the services that monitor it, if the suite asks for them."""
+    """Return the cluster spec with the monitoring services added, if the suite asks for them."""
     if not suite.watched:
         return spec
     return with_kinds(spec, [kind for kind, service in SERVICES.items() if service.monitors])
@@ -311,7 +319,8 @@ async def _drill(member: _Member, suite: Suite, labs: SuiteLabs, request: RunReq
     sets = [word for text in member.sets for word in ("--set", text)]
     drill = member.planned.drill.name
     where = ("--lab", request.lab) if request.lab else ("--system", member.source)
-    # Replay a test of the DCS through the suite, because `outlast drill` would run it on the cluster itself.
+    # A test that targets the DCS (such as Patroni's etcd) must be replayed with `outlast suite`, because `outlast
+    # drill` would run the drill on the database cluster instead.
     is_on_dcs = suite.targets_dcs and bool(member.spec.dcs)
     what = ("suite", suite.name, "--only", name) if is_on_dcs else ("drill", drill)
     replay = ["outlast", *what, *where, *sets, "--seed", str(request.seed)]
@@ -394,7 +403,10 @@ def skipped_report(name: str, title: str, error: UnavailableError) -> SkippedRep
 
 
 def _excused(findings: Sequence[Finding], lateness: Lateness, begun: int) -> list[Finding]:
-    """Turn the findings that overload may have caused into ``invalid``. ``begun`` is a monotonic time in ns."""
+    """Return the findings, with the verdict ``invalid`` for those that an overloaded machine may have caused.
+
+    ``begun`` is the monotonic time in ns at which the test started.
+    """
     return [
         finding if finding.cause and finding.cause.permanent else excused(finding, lateness, (), begun)
         for finding in findings

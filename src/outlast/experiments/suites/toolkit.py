@@ -24,7 +24,7 @@ WHOLE_TIMEOUT_S: Final = 120.0
 def within_limit(
     name: str, value: float, limit: float, summary: str, *, at_least: bool = False, unit: str = ""
 ) -> Finding:
-    """Return a finding that passes if ``value`` is at most ``limit``, or at least ``limit`` with ``at_least``."""
+    """Return a finding that passes if ``value <= limit``, or if ``value >= limit`` when ``at_least`` is set."""
     holds = value >= limit if at_least else value <= limit
     told = f"{summary}: {value:g}{unit} ({'at least' if at_least else 'at most'} {limit:g}{unit})"
     return Finding(

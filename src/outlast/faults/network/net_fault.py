@@ -67,7 +67,7 @@ class NetFault(Fault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Build the rules, get their ids from the lab, and measure the baseline delay of a few links."""
+        """Build the network rules, have the lab assign their ids, and measure the baseline delay of a few links."""
         rules = self.rules(cluster, targets, params, rng)
         plan = await cluster.lab.net.plan(rules)
         links = spread([link for link, _rule in links_of(plan.rules)], BEFORE_MAX)
@@ -84,7 +84,7 @@ class NetFault(Fault):
         await cluster.lab.net.apply(planned_rules(injection))
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Probe up to ``LINKS_MAX`` links of the active rules.
+        """Probe up to ``LINKS_MAX`` of the links that this fault's active rules cover.
 
         The fault took effect if at least one link shows it and no link contradicts it.
         """
@@ -184,9 +184,10 @@ async def together(things: Sequence[T], work: Callable[[T], Awaitable[R]]) -> li
 
 
 def joined(effects: Sequence[Effect]) -> Effect:
-    """Combine the effects on several links into one, with the evidence from the first few relevant links.
+    """Combine the probe results of several links into one ``Effect``.
 
-    The result is False if any effect is False, None if all are unknown, and True otherwise.
+    The result is False if any effect is False, None if all are unknown, and True otherwise. Its evidence comes from
+    the first few links that have the same result.
     """
     missed = [effect for effect in effects if effect.bit is False]
     known = [effect for effect in effects if effect.bit]

@@ -2,7 +2,8 @@
 
 Such a history is a list of events: a process invokes an operation, and later the same process completes it.
 The order in the file determines the order of events. Their times are kept only for display, because even
-valid histories have times that go backwards between processes. Knossos' own multi-register sample does.
+valid histories have times that go backwards between processes. One example is the multi-register sample
+that comes with the Knossos checker.
 """
 
 from __future__ import annotations
@@ -32,12 +33,16 @@ This exceeds any real clock, and is half of the int64 range, which leaves room f
 PROCESS_MAX: Final = int(np.iinfo(np.int32).max)
 
 NAMELESS: Final = None
-"""The placeholder process for events that name no process. Its operations get process -1 and no process order."""
+"""The placeholder process for events that name no process.
+
+Their operations get the process number -1, and are not assumed to come from one sequential client.
+"""
 
 _QUESTIONS: Final = frozenset({"read", "get", "dequeue", "pop", "drain", "acquire", "release", "generate"})
 """The functions that are invoked without an argument.
 
-If the invocation of such a function has a pair as its value, the pair can only be ``[key nil]``.
+If the invocation of such a function has a pair as its value, the pair cannot be an argument. It must be ``[key
+nil]``, Jepsen's way to name the key in a history with several keys.
 """
 
 
@@ -89,7 +94,10 @@ def time_backwards(
 
 
 def may_be_independent(f: str, key: Any, value: Any) -> bool:
-    """Return whether an invocation fits a history whose values are all Jepsen's independent tuples, ``[key value]``."""
+    """Return whether an invocation could belong to a history in which every value is a ``[key value]`` pair.
+
+    Jepsen writes such pairs, which it calls independent tuples, in tests with several keys.
+    """
     return key is None and (f not in _QUESTIONS or is_tuple(f, value))
 
 
@@ -208,7 +216,7 @@ class EventPairer:
         """Count an event that does not become an operation.
 
         Args:
-            acknowledged: The event's function, if the event reports a success.
+            acknowledged: The name of the event's operation, such as "write", if the event reports a success.
         """
         self._dropped[reason] += 1
         if acknowledged is not None:
@@ -283,7 +291,10 @@ def process_codes(processes: Collection[Any]) -> tuple[dict[Any, int], dict[int,
 
 
 def key_codes(keys: Sequence[Any]) -> tuple[I64, tuple[str, ...] | None]:
-    """Return the key column and the keys' names. The names are None if all keys are integers, which need no codes."""
+    """Return an integer code for each of ``keys``, and the key name for each code.
+
+    If all keys are integers that fit in 64 bits, each is its own code, and the names are None.
+    """
     distinct = dict.fromkeys(key for key in keys if key is not None)
     if all(type(key) is int and -I64_MAX < key < I64_MAX for key in distinct):
         return np.array([NONE if key is None else key for key in keys], dtype=np.int64), None

@@ -1,4 +1,6 @@
-"""Builds operations from histories that have sessions of transactions but no times: Plume, DBCop and Cobra.
+"""Builds operations from the history formats of the checkers Plume, DBCop and Cobra.
+
+These formats have sessions of transactions, but no timestamps.
 
 These histories order transactions only within a session. All transactions are therefore made to overlap, and
 each session's order is kept as the order of its invocations. Consistency levels that depend on real time then
@@ -19,7 +21,7 @@ from outlast.history.op import Ops, Outcome
 
 @dataclass(slots=True)
 class SessionTxn:
-    """A transaction in a session. Each item of ``mops`` is [``r`` or ``w``, key, value], as in ``Txns``."""
+    """A transaction in a session. Each item of ``mops`` is one read or write, as [``r`` or ``w``, key, value]."""
 
     session: Any
     mops: list[list[Any]] = field(default_factory=list)

@@ -1,4 +1,4 @@
-"""The rule table for labs in which Outlast does not own the bridge, such as Docker labs.
+"""Applies network fault rules on each host, for labs whose network bridge Outlast does not own, as with Docker.
 
 The rules are stored here, and each host's agent enforces them in its own network namespace (see host_network.py).
 The hosts are updated one after another within a few milliseconds. A change is therefore not atomic, as it is
@@ -29,7 +29,10 @@ _ANSWER_TIMEOUT_S: Final = 5.0
 
 @dataclass(frozen=True, slots=True)
 class RemoteHost:
-    """A host that is reached through its agent. Implements ``outlast.hosts.agent.probing.ProbedHost``."""
+    """A lab host that is controlled by sending requests to the agent process that runs on it.
+
+    Implements ``outlast.hosts.agent.probing.ProbedHost``.
+    """
 
     name: str
     address: str
@@ -37,7 +40,7 @@ class RemoteHost:
 
     @property
     def handles(self) -> tuple[int, ...]:
-        """Always empty, because each request opens its own connection."""
+        """The file descriptors that are kept open for this host: none, because each request makes a new connection."""
         return ()
 
     def ask(self, message: messages.Message) -> tuple[messages.Message, list[int]]:
@@ -74,7 +77,9 @@ class RemoteHost:
 
 
 class SpreadRules(RuleTable):
-    """The rule table of a lab that has no bridge of its own. It sends each host the rules that involve that host.
+    """Stores a lab's network fault rules, and sends each host the rules that involve that host.
+
+    It is used when Outlast does not own the lab's network bridge, and so cannot apply the rules there.
 
     Args:
         folder: The lab's directory.

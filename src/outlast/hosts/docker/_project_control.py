@@ -63,7 +63,7 @@ class ProjectControl:
     """Operates containers by their names. Every method may raise HostError.
 
     Args:
-        folder: A private directory for the agent's socket.
+        folder: A private directory for the socket of the agent, a helper container that injects the faults.
     """
 
     def __init__(self, project: str, folder: Path) -> None:
@@ -72,7 +72,10 @@ class ProjectControl:
         """A lock that is held while a container releases its IP addresses and reacquires them."""
 
     async def start_agent(self) -> None:
-        """Start ``_outside_agent`` in a container that has the project's label, and so is removed with the project."""
+        """Start the helper container that runs ``_outside_agent``, which inspects the containers and injects faults.
+
+        The helper has the project's label, so it is removed together with the project.
+        """
         agent = await self._run(
             [sys.executable, "-m", _AGENT, str(self._folder / INIT_SOCKET)],
             [self._folder],
@@ -98,7 +101,10 @@ class ProjectControl:
         return await self.docker(name, "inspect_container")
 
     async def call(self, name: str, function: str, **arguments: object) -> Any:
-        """Call a function of ``_outside_agent`` for a container. Return None if the container is not running."""
+        """Have the helper container run a function of ``_outside_agent`` on the container ``name``.
+
+        Return the function's result, or None if the container ``name`` is not running.
+        """
         details = await self.inspect(name)
         shared = {details["HostConfig"][mode] for mode in ("NetworkMode", "PidMode")}
         if (details["Config"]["Labels"] or {}).get(PROJECT) != self._project or "host" in shared:
@@ -159,7 +165,7 @@ class ProjectControl:
             await container.remove(*placeholders)
 
     async def take_lower_addresses(self, addresses: Mapping[str, str]) -> list[str]:
-        """Occupy every free IP address below the given addresses with an idle container. Return the containers' ids.
+        """Start an idle container on each free IP address below the given addresses. Return the new containers' ids.
 
         Docker gives a starting container the lowest free address. With the lower addresses taken, a restarted
         container gets its previous address back, as a real machine would.

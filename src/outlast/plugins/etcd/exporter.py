@@ -1,4 +1,4 @@
-"""The exporter's probe for etcd, which uses the JSON gateway."""
+"""Samples etcd for Outlast's Prometheus exporter, through etcd's JSON gateway."""
 
 from __future__ import annotations
 

@@ -35,11 +35,14 @@ EVENTS_TIMEOUT_S: Final = 8.0
 PATRONI: Final = "patroni"
 
 WATCHES: Final[dict[Path, RunWatch]] = {}
-"""The active watches by lab directory. They are global because a command may load its cluster more than once."""
+"""The active ``RunWatch`` of each lab, by the lab's directory.
+
+This is global because one command may create several ``KubernetesCluster`` objects for the same lab.
+"""
 
 
 class WatchedCluster(Protocol):
-    """The part of ``KubernetesCluster`` that a watch uses."""
+    """The part of ``KubernetesCluster`` that ``RunWatch`` uses."""
 
     lab: Lab
     attached: KubernetesSpec
@@ -47,7 +50,7 @@ class WatchedCluster(Protocol):
     kubectl: Kubectl
 
     async def pods(self) -> dict[str, Pod]:
-        """Return the pods that exist now, by the names of their nodes."""
+        """Return the pods that exist now, keyed by the name of the PostgreSQL node that each runs."""
         ...
 
     async def connect(self, node: str, *, timeout_s: float = ...) -> Connection:
@@ -69,7 +72,10 @@ class RunWatch:
         folder = cluster.lab.folder / "pods"
         folder.mkdir(mode=0o700, exist_ok=True)
         self.addresses_file = folder / "addresses.json"
-        """Maps each address, as a server reports it, to the node that last had it. See ``WorkerConfig.nodes_file``."""
+        """A JSON file that maps each server's ``ADDRESS/PORT`` to the name of the node that last had that address.
+
+        The workers read it to find out which node served an operation. See ``WorkerConfig.nodes_file``.
+        """
         self._addresses: dict[str, str] = {}
         self._owners: dict[str, str] = {}
         nodes = cluster.attached.nodes
@@ -101,11 +107,14 @@ class RunWatch:
             await watch._logs.close()
 
     def log_files(self, node: str) -> Mapping[str, Path]:
-        """Return the copy of a node's log."""
+        """Return the path of the local copy of a node's pod log, in a mapping that is keyed by the log's name."""
         return {self._system or "pod": self._logs.files[node].path}
 
     async def collect(self, since_ns: int) -> CollectedLogs:
-        """Return the Events since a monotonic time, and notes on what the logs and Events lack."""
+        """Return the Kubernetes Events since ``since_ns``, a monotonic time, with notes for the report.
+
+        The notes say, for example, which logs or Events could not be collected.
+        """
         cluster, notes = self._cluster, self._route_notes() + self._logs.notes()
         try:
             listed = await cluster.kubectl.run("get", "events", "--output=json", timeout_s=EVENTS_TIMEOUT_S)
@@ -157,7 +166,9 @@ class RunWatch:
     async def _follow(self) -> None:
         while True:
             await asyncio.sleep(EVERY_S)
-            with contextlib.suppress(OutlastError, OSError):  # a run reports a lost API server by itself
+            # Ignore errors and poll again. Reporting an unreachable Kubernetes API server is left to the code that
+            # runs the drill.
+            with contextlib.suppress(OutlastError, OSError):
                 self._update(await self._cluster.pods())
 
     def _update(self, pods: Mapping[str, Pod]) -> None:
@@ -166,7 +177,7 @@ class RunWatch:
             owner for pod in pods.values() for owner in pod.document["metadata"].get("ownerReferences", ())
         ):
             self._owners[f"{owner['kind']}/{owner['name']}"] = f"{owner['kind'].lower()}/{owner['name']}"
-        # An address is kept after its pod is gone, because a force-deleted pod may still commit.
+        # Keep an address after its pod is gone, because a force-deleted pod may keep running and commit writes.
         attached = self._cluster.attached
         now = {f"{pod.address}/{attached.node(node).port}": node for node, pod in pods.items() if pod.address}
         if not now.items() <= self._addresses.items():

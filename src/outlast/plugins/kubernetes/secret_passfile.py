@@ -1,4 +1,4 @@
-"""The password of a Secret as a libpq password file that exists only in this process's memory."""
+"""Provides the password from a Kubernetes Secret as a libpq password file that exists only in memory."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class SecretPassfile:
 
     @property
     def path(self) -> str:
-        """The path at which this OS user's processes can open the file, as long as this process lives."""
+        """The file's path. Other processes of the same OS user can open it for as long as this process runs."""
         return f"/proc/{os.getpid()}/fd/{self._descriptor}"
 
     async def read(self, kubectl: Kubectl) -> None:
@@ -94,5 +94,8 @@ class _VariablePassfile(SecretPassfile):
 
 @cache
 def variable_passfile(section: KubernetesSection, user: str) -> SecretPassfile:
-    """Return this process's file for the section's ``password_variable``."""
+    """Return the in-memory password file for the pod variable that ``section.password_variable`` names.
+
+    The result is cached, so that all callers in this process share one file.
+    """
     return _VariablePassfile(section, user)

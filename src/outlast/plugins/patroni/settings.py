@@ -47,10 +47,10 @@ WATCHDOG_MARGIN_S: Final = 5
 WATCHDOG_PIPE: Final = "watchdog"
 
 NODE_CONF: Final = "node.conf"
-"""The file that sets a node's name. The node's postgresql.conf includes it.
+"""The file that sets the custom PostgreSQL parameter with a node's name. The node's postgresql.conf includes it.
 
-Passing the name through Patroni would cost each node a reload and a one-second pause at startup, because
-Patroni compares its parameters with pg_settings, which does not list custom settings.
+Setting the parameter through Patroni would cost each node a reload and a one-second pause at startup. Patroni
+compares its parameters with pg_settings, which does not list custom parameters, so it would see a change.
 """
 
 STANDBY_SLOTS: Final = "synchronized_standby_slots"
@@ -97,11 +97,14 @@ DYNAMIC_KEYS: Final = frozenset(
         "standby_cluster",
     )
 )
-"""The settings that Patroni keeps in the DCS. ``postgresql`` may be in both places, and the local file wins."""
+"""The settings that Patroni keeps in the DCS instead of in patroni.yml.
+
+``postgresql`` is not listed. It may be set both in the DCS and in patroni.yml, and patroni.yml then wins.
+"""
 
 _OTHER_STORES: Final = ("consul", "etcd", "exhibitor", "kubernetes", "raft", "zookeeper")
 _PROBED: Final = {"etcd3": ("host", "hosts"), "postgresql": ("listen", "data_dir", "bin_dir", "bin_name")}
-"""The settings that are not validated, because Patroni's validator would connect or run a program.
+"""The settings that Outlast hides from Patroni's validator, which would open a connection or run a program for them.
 
 The whole ``restapi`` section is skipped for the same reason.
 """
@@ -234,11 +237,15 @@ def node_conf(node: NodeSpec) -> str:
 
 
 def dynamic_document(spec: ClusterSpec, pace: PatroniTiming) -> Document:
-    """Return the dynamic configuration. User settings override the defaults, and ``pace`` overrides both."""
+    """Return Patroni's dynamic configuration.
+
+    The user's settings override the defaults, and the timeouts in ``pace`` override both.
+    """
     parameters = server_parameters(spec)
     parameters.pop("cluster_name")  # Patroni sets cluster_name to the scope
     parameters.pop("unix_socket_directories")
-    section = PATRONI.of(spec).get("postgresql")  # Patroni ignores use_slots in a local file
+    # Copy the user's use_slots into the dynamic configuration, because Patroni ignores it in patroni.yml.
+    section = PATRONI.of(spec).get("postgresql")
     use_slots = section.get("use_slots", True) if isinstance(section, Mapping) else True
     document: Document = {
         "maximum_lag_on_failover": 1048576,
@@ -267,7 +274,8 @@ def member_tags(node: NodeSpec) -> Document:
         # Only a synchronous standby is promoted in synchronous mode, so the priority must also decide which
         # standby becomes synchronous.
         if "nosync" not in tags:
-            # Priority 0 forbids promotion, but the node may still be the synchronous standby of last resort.
+            # Use at least 1, because sync_priority 0 means "never synchronous". A node with priority 0 must not be
+            # promoted, but it may still be the synchronous standby of last resort.
             tags.setdefault("sync_priority", max(1, node.priority))
     return tags
 
@@ -347,7 +355,7 @@ def as_run_on(spec: ClusterSpec, node: NodeSpec) -> ClusterSpec:
 
 
 def _standby_slots(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
-    """Expand ``synchronized_standby_slots: others`` into the slot names of the site's other nodes."""
+    """Expand ``synchronized_standby_slots: others`` into the slot names of the other nodes of the Patroni cluster."""
     if POSTGRESQL.of(spec).parameters.get(STANDBY_SLOTS) != "others":
         return {}
     from patroni.dcs import slot_name_from_member_name  # imported lazily: most commands do not need Patroni
@@ -359,8 +367,8 @@ def _standby_slots(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
 def backup_document(pgbackrest: str) -> Document:
     """Return the pgBackRest settings for patroni.yml.
 
-    With these settings, a node reads WAL from the archive. A node without data restores the latest backup,
-    both to join the cluster and to bootstrap it.
+    With these settings, a node reads WAL from the archive. A node without data restores the latest backup, whether
+    it joins an existing cluster or bootstraps a new one.
     """
     recovery = {"restore_command": f"{pgbackrest.replace('%', '%%')} archive-get %f %p"}
     restore = {"command": f"{pgbackrest} restore", "no_params": True}

@@ -29,7 +29,8 @@ _DEFAULTS: Final = {
 
 def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
     """Return the pg_auto_failover settings, and the PostgreSQL parameters of the data nodes and of the monitor."""
-    # The monitor itself raises number-sync-standbys to 1 when a third voting node joins.
+    # pg_auto_failover's monitor increases number-sync-standbys from 0 to 1 when a third node joins the replication
+    # quorum, so the default depends on the number of such nodes.
     defaults = {**_DEFAULTS, "number-sync-standbys": int(len(settings.voters(spec)) > 2)}
     table = DefaultsTable(
         "pg_auto_failover",

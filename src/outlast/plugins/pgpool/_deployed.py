@@ -35,7 +35,7 @@ class DeployedPgpool(DeployedCluster):
         return [PgpoolInstance.of(service) for service in self.deployment.running(SERVICE)]
 
     def manager_services(self) -> list[str]:
-        """Return one service kind for each watchdog member, or a single one if there is no watchdog."""
+        """Return one ``SERVICE`` entry for each Pgpool-II instance that uses the watchdog, or one if none does."""
         members = sum(instance.is_on("use_watchdog") for instance in self._instances)
         return [SERVICE] * max(members, 1)
 
@@ -48,7 +48,8 @@ class DeployedPgpool(DeployedCluster):
         section: dict[str, int | bool] = {key: max(0, *values) for key, values in checks.items()}
         if 0 in checks[_PERIOD]:  # a server that is not checked is never replaced
             section[_PERIOD] = 0
-        # Use the shortest period: a frequent replication check is more likely to hang during a failover.
+        # Use the shortest period, which is the worst case here: the more often the replication check runs, the more
+        # likely it is to hang during a failover.
         periods = (instance.number("sr_check_period") for instance in instances)
         section["sr_check_period"] = min((period for period in periods if period > 0), default=0)
         section["auto_failback"] = all(instance.is_on("auto_failback") for instance in instances)
@@ -73,7 +74,8 @@ class _PgpoolConfEditor(DeployedEditor, PgpoolEditor):
 
     def file_edits(self, change: SettingsChange) -> Iterator[tuple[str, Edit]]:
         """Yield edits that set each key on every instance, including its per-backend overrides."""
-        if LEASE in change.named("pgpool"):  # the lease is Outlast's own setting, not Pgpool-II's
+        # primary_lease exists only in Outlast's cluster files, so no edit of pgpool.conf can make this change.
+        if LEASE in change.named("pgpool"):
             return
         for instance in self._instances:
             for name, value in change.named("pgpool").items():

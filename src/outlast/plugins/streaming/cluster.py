@@ -12,7 +12,10 @@ from outlast.systems.credentials import Credentials
 
 
 class StreamingCluster(ReplicationCluster):
-    """A cluster whose primary changes only at the user's request, or when a drill's simulated operator fails over."""
+    """A cluster without automatic failover.
+
+    Its primary changes only when the user requests that, or when a drill simulates a human operator who fails over.
+    """
 
     def __init__(self, lab: Lab, spec: ClusterSpec, credentials: Credentials) -> None:
         super().__init__(lab, spec, credentials, lab.folder)
@@ -27,5 +30,5 @@ class StreamingCluster(ReplicationCluster):
         return await failover.failover(self, target, comes_back=True)
 
     async def operate(self, say: Progress) -> None:
-        """Run the simulated operator until cancelled. It probes the cluster and fails over if the primary is lost."""
+        """Simulate a human operator, who probes the cluster and fails over if the primary is lost, until cancelled."""
         await Operator(self, say).watch()

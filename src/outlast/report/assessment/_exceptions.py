@@ -1,6 +1,7 @@
-"""Reports the exceptions of an assessment: tested failures that missed an objective but do not fail the verdict.
+"""Reports the tested failure scenarios that missed the RPO or RTO but do not make the assessment fail.
 
-These are the failures that the user has accepted, and the remaining risks, which no setting can remove.
+These are the scenarios that the user has accepted with ``--accept``, and those whose downtime no setting can
+prevent.
 """
 
 from __future__ import annotations
@@ -17,12 +18,12 @@ _NAMES_CHARS_MAX: Final = 90
 
 
 def listed_failures(assessment: Assessment) -> list[TestedFailure]:
-    """Return the tested failures, except for the additional drills that the simulation proposed."""
+    """Return the failure scenarios that were tested, except the extra ones that a simulation proposed."""
     return [failure for failure in assessment.tested if failure.origin != "simulation"]
 
 
 def remaining_risks(assessment: Assessment) -> list[TestedFailure]:
-    """Return the failures whose downtime no setting can prevent.
+    """Return the failure scenarios whose downtime no setting can prevent.
 
     The findings are checked too, because assessments from older versions set ``remaining_risk`` only on
     findings.
@@ -37,12 +38,12 @@ def remaining_risks(assessment: Assessment) -> list[TestedFailure]:
 
 
 def accepted_failures(assessment: Assessment) -> list[TestedFailure]:
-    """Return the failures that would fail the assessment if the user had not accepted them."""
+    """Return the failure scenarios that would make the assessment fail if the user had not accepted them."""
     return [failure for failure in listed_failures(assessment) if failure.accepted_kinds]
 
 
 def intended_waits(assessment: Assessment) -> list[str]:
-    """Return the names of the failures that fail only because the configuration stops writes on purpose."""
+    """Return the names of the scenarios that fail only because the configuration stops writes on purpose."""
     waiting: set[str] = set()
     others: set[str] = set()
     for finding in filter(fails, assessment.findings):
@@ -54,21 +55,25 @@ def intended_waits(assessment: Assessment) -> list[str]:
 def longest_judged_s(failures: Iterable[TestedFailure]) -> float | None:
     """Return the longest time that was compared with the RTO, or None if no time was measured.
 
-    For each failure, this is the recovery time after healing if there is one, and otherwise the downtime.
+    For each failure scenario, the compared time is ``recovery_s``, the part of the outage after the fault was
+    healed. If the scenario has no such figure, it is the whole downtime.
     """
     figures = (failure.outage_s if failure.recovery_s is None else failure.recovery_s for failure in failures)
     return max((figure_s for figure_s in figures if figure_s is not None), default=None)
 
 
 def acceptance_notes(assessment: Assessment) -> Iterator[str]:
-    """Yield notes on ``--accept``: which accepted failures passed or were not tested, and how to accept others."""
+    """Yield notes on ``--accept`` for the report.
+
+    They say how to accept the scenarios that failed, and which accepted scenarios passed or were not tested.
+    """
     if waits := intended_waits(assessment):
         yield f"{ACCEPT_WAITS} --accept {','.join(waits)}"
     yield from notes_besides_waits(assessment)
 
 
 def notes_besides_waits(assessment: Assessment) -> Iterator[str]:
-    """Yield the notes of ``acceptance_notes``, except the note on outages that are by design."""
+    """Yield the notes on ``--accept``, except the one on scenarios where the configuration stops writes on purpose."""
     tested = {failure.name: failure for failure in listed_failures(assessment)}
     passed = [name for name in assessment.accepted if name in tested and _has_passed(tested[name])]
     if passed:
@@ -86,5 +91,8 @@ def notes_besides_waits(assessment: Assessment) -> Iterator[str]:
 
 
 def _has_passed(failure: TestedFailure) -> bool:
-    """Return whether a failure passed without ``--accept``. A ``note`` means that its downtime was not judged."""
+    """Return whether the cluster passed a failure scenario without the help of ``--accept``.
+
+    A scenario with a ``note`` does not count as passed, because the note means that its downtime was not judged.
+    """
     return not failure.accepted_kinds and not failure.note and failure.meets_rpo is True

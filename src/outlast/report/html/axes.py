@@ -1,4 +1,7 @@
-"""Axes and SVG paths for charts. Each path covers the chart's whole period, and the page zooms by stretching it."""
+"""Axes and SVG paths for charts.
+
+Each path covers the chart's whole period, so the page can zoom in by stretching the path horizontally.
+"""
 
 from __future__ import annotations
 

@@ -41,7 +41,7 @@ from outlast.report.nodes import lags
 
 BUCKETS_MAX: Final = 480
 FINE_TIMES: Final = 10
-"""The factor by which the high-resolution curves, shown when the user zooms in, may have more buckets."""
+"""How many times as many time buckets the high-resolution curves may have. They are shown when the user zooms in."""
 
 FINE_SERIES_OPS: Final = 4.0
 """The minimum average number of operations per bucket for which the high-resolution curves are drawn."""
@@ -134,7 +134,10 @@ def run_chart(data: ChartData) -> Chart:
 
 
 def part_chart(data: ChartData, ident: str, start_s: float, end_s: float, *, curves: bool) -> Chart:
-    """Return the chart of a part of the run, with the node lanes and, if ``curves`` is set, the throughput."""
+    """Return the chart of a part of the run, with the faults and the nodes' roles.
+
+    The throughput is drawn too if ``curves`` is set.
+    """
     margin_s = max(0.2, (end_s - start_s) * 0.12)
     frame = TimeFrame(max(0.0, start_s - margin_s), min(data.end_s, end_s + margin_s))
     return _chart(data, ident, frame, whole=False, curves=curves)

@@ -1,1 +1,1 @@
-"""The control API, in three routers: labs; drills with their jobs and runs; and the session."""
+"""The web page's HTTP API. It has one router for labs, one for drills, jobs and runs, and one for the session."""

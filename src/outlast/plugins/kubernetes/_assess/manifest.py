@@ -1,4 +1,4 @@
-"""Reads the user's manifests, finds the Cluster to assess and its related resources, and applies fixes to them."""
+"""Reads the user's Kubernetes manifests, finds the CloudNativePG Cluster to assess, and applies fixes to it."""
 
 from __future__ import annotations
 
@@ -106,14 +106,18 @@ class UserManifest:
         return next((pooler for pooler in self.poolers if pooler.get("spec", "type") in (None, "rw")), None)
 
     def beside_cluster(self, kind: str) -> Iterator[ManifestResource]:
-        """Yield the resources of a kind that are, or may be, in the Cluster's namespace."""
+        """Yield the resources of a kind that are in the Cluster's namespace. An unspecified namespace matches any."""
         for found in self.resources:
             namespaces = {found.namespace, self.cluster.namespace} - {""}
             if found.kind == kind and len(namespaces) < 2:
                 yield found
 
     def edits_for(self, path: KeyPath, value: Any) -> dict[KeyPath, Any]:
-        """Return the edits, by path, that set a setting to ``value``. Existing list entries are left alone."""
+        """Return the edits, by path, that give the Cluster's setting at ``path`` this value.
+
+        If the setting is a non-empty list and ``value`` is a list, only the entries that the setting lacks are
+        written.
+        """
         stated = self.cluster.get(*path)
         if not (stated and isinstance(stated, list) and isinstance(value, list)):
             return {path: value}
@@ -132,7 +136,10 @@ class UserManifest:
         return UserManifest(edited, self.chosen)
 
     def patch_to(self, fixed: UserManifest) -> list[ConfigChange]:
-        """Return a diff for each file that differs in ``fixed``, except standard input. Raises NotEditableError."""
+        """Return a diff from each file to its version in ``fixed``. Raises NotEditableError.
+
+        Unchanged files and standard input get no diff.
+        """
         return [
             ConfigChange(
                 relative_name(old.file), unified_diff(old.file, old.text.encode(), new.text.encode()).text

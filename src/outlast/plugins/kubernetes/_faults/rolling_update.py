@@ -41,7 +41,7 @@ class RollingUpdate(KubernetesFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Choose the annotation's value."""
+        """Choose the timestamp for the ``restartedAt`` annotation, which makes the operator restart the instances."""
         await self.set_up(cluster, "", params)
         stamp = f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}"
         steps: JSON = [f"annotate the Cluster {in_kubernetes(cluster).section.resource} with {_RESTARTED_AT}"]
@@ -53,7 +53,9 @@ class RollingUpdate(KubernetesFault):
         kubectl, name = attached.kubectl, attached.section.resource
         await kubectl.patch(CLUSTERS, name, {"metadata": {"annotations": {_RESTARTED_AT: stamp}}})
         healthy_polls = 0
-        while healthy_polls < 2:  # require two, as the phase can lag behind the primary's annotation
+        # Require two healthy polls in a row. The Cluster's status can still show a healthy phase just after the
+        # operator has annotated the primary's pod for its restart.
+        while healthy_polls < 2:
             await asyncio.sleep(2 * POLL_S)
             is_busy = await _waiting(attached, injection) or unhealthy_reason(
                 await kubectl.get(CLUSTERS, name)

@@ -1,4 +1,4 @@
-"""The interface that each kind of cluster implements for discovery."""
+"""The interface for recognising and describing a PostgreSQL cluster in Kubernetes. Each operator has a subclass."""
 
 from __future__ import annotations
 
@@ -15,7 +15,9 @@ from outlast.plugins.kubernetes.spec import Operator
 
 @dataclass(frozen=True, slots=True)
 class DatabaseLogin:
-    """A way to log in. An empty ``user`` or ``database`` is filled in from the Secret, if the Secret contains it.
+    """A database user and the location of its password.
+
+    An empty ``user`` or ``database`` is filled in from the Secret, if the Secret contains that value.
 
     Attributes:
         secret: The Secret that holds the password under ``key``.
@@ -33,14 +35,16 @@ class DatabaseLogin:
 
 @dataclass(slots=True, kw_only=True)
 class Layout:
-    """How a cluster is set up.
+    """How to find the pods of a cluster in Kubernetes, and how to connect to them.
 
     Attributes:
         logins: The possible logins, with the most privileged first.
         services: The usual names of the Service that routes to the primary.
         primary_roles: Additional values of the role label that mark the primary.
-        api: The URL of the manager's API with ``{pod}`` for the host, or "" if Outlast does not use one.
-        managed: The manager, the synchronous mode and the downtime that the timeouts allow.
+        api: The URL of the cluster manager's API, with the placeholder ``{pod}`` for the host. It is "" if Outlast
+            does not use such an API.
+        managed: What is known about the cluster manager, such as its name, its synchronous mode and the downtime
+            that its timeouts allow.
     """
 
     selector: Mapping[str, str]
@@ -55,7 +59,10 @@ class Layout:
 
 @dataclass(frozen=True, slots=True)
 class PodGroup:
-    """The database pods of one cluster. ``resource`` is the operator's custom resource, or empty if unavailable."""
+    """The database pods of one cluster.
+
+    ``resource`` is the operator's custom resource for the cluster. It is empty if the resource is unavailable.
+    """
 
     kind: ClusterKind
     name: str
@@ -64,7 +71,7 @@ class PodGroup:
 
 
 class ClusterKind(ABC):
-    """One way to run PostgreSQL in Kubernetes.
+    """Recognises and describes the PostgreSQL clusters of one Kubernetes operator, or those that have no operator.
 
     Attributes:
         operator: The value of ``kubernetes.operator`` in the cluster file.

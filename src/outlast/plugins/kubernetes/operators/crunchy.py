@@ -38,20 +38,29 @@ PREFIX: Final = "postgres-operator.crunchydata.com"
 TRIGGER: Final = f"{PREFIX}/trigger-switchover"
 POLL_S: Final = 1.0
 _NOT_OURS: Final = r"[Tt]he request is invalid|rejected our request|test(ing value)? .*failed|NotFound"
-"""Matches kubectl's error when the undo patch does not apply: the trigger is not Outlast's, or the resource is gone."""
+"""Matches kubectl's error if the patch that reverts Outlast's switchover request has nothing to revert.
+
+Either the trigger annotation does not have the value that Outlast set, or the resource is gone.
+"""
 _CLUSTER: Final = f"{PREFIX}/cluster"
 _DATABASE: Final = {f"{PREFIX}/data": "postgres"}
 
 
 class Crunchy(ClusterKind):
-    """Crunchy clusters. Each user in the resource has a Secret. The default user is named after the cluster."""
+    """Recognises the clusters of Crunchy Data's operator.
+
+    Each database user in the PostgresCluster resource has a Secret. The default user is named after the cluster.
+    """
 
     operator: Operator = "crunchy"
     title = "Crunchy"
     resource_type = f"postgresclusters.{PREFIX}"
 
     def cluster_of(self, pod: Pod) -> str:
-        """Return the cluster of an instance pod, or "". PgBouncer and pgBackRest pods share the cluster label."""
+        """Return the name of a PostgreSQL pod's cluster, or "" for any other pod.
+
+        The cluster label alone is not enough, because PgBouncer and pgBackRest pods have it too.
+        """
         return pod.labels.get(_CLUSTER, "") if _DATABASE.items() <= pod.labels.items() else ""
 
     def container_of(self, pod: Pod) -> str:
@@ -79,7 +88,8 @@ class Crunchy(ClusterKind):
                 )
                 for name in (*names, *filter(None, [user]))
             ],
-            services=(scope,),  # NAME-primary is headless, and points to this Service
+            # Use the Service NAME-ha. The Service NAME-primary is headless, and only points to NAME-ha.
+            services=(scope,),
             managed=patroni_settings(await stored_settings(kubectl, scope) or _settings(group.resource)),
         )
 
@@ -148,7 +158,7 @@ class CrunchyManager(ResourceManager):
         )
 
     def _check_resource(self, resource: Mapping[str, Any]) -> None:
-        """Raise OutlastError if a request in this resource would not be carried out as written."""
+        """Raise OutlastError if a switchover request that is written into this resource would not be carried out."""
         if any(
             owner["kind"] == "PerconaPGCluster" for owner in dig(resource, "metadata.ownerReferences", ())
         ):
@@ -158,14 +168,17 @@ class CrunchyManager(ResourceManager):
             )
 
     def _undo_arguments(self, resource: Mapping[str, Any], trigger: str) -> list[str]:
-        """Return the kubectl arguments that revert a request. The patch fails if the trigger has changed since."""
+        """Return the kubectl arguments that revert Outlast's switchover request.
+
+        The patch applies only if the trigger annotation still has the value ``trigger``.
+        """
         before = dig(resource, "spec.patroni.switchover")
         earlier = dig(resource, "metadata.annotations", {}).get(TRIGGER)
         if earlier and dig(before or {}, "enabled"):
             if earlier != dig(resource, self._done_path):
                 raise ClusterError(f"the operator has not finished the switchover requested by {TRIGGER}")
-            # Do not restore the earlier trigger. The status will hold Outlast's trigger, so the operator would treat
-            # the earlier one as a new request.
+            # Remove the annotation afterwards instead of restoring its earlier value. The resource's status will
+            # then hold Outlast's value, so the operator would take the earlier value for a new switchover request.
             LOG.warning("warning: the annotation %s of %s will be removed", TRIGGER, self._resource)
             earlier = None
         annotation = "/metadata/annotations/" + TRIGGER.replace("/", "~1")
@@ -186,7 +199,7 @@ class CrunchyManager(ResourceManager):
         ]
 
     async def _restore(self, arguments: list[str], undo: janitor.Undo) -> None:
-        """Revert the request. If that fails, the janitor keeps retrying after Outlast exits."""
+        """Revert the switchover request. If that fails, a detached cleanup process retries after Outlast exits."""
         try:
             if arguments:
                 await self._kubectl.run(*arguments)

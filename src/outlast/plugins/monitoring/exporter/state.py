@@ -54,7 +54,8 @@ class ManagerSample:
         can_promote: Whether the manager would promote this standby, or None if it does not report that.
         health: The result of the manager's health check: −1 for unknown, 0 for bad, 1 for good.
         state_code: The numeric code of the pg_auto_failover state, or None on other systems.
-        selects: The number of queries that a balancer has sent to the node, or None without a balancer.
+        selects: The number of queries that a load balancer has sent to the node, or None if there is no load
+            balancer.
     """
 
     is_up: bool

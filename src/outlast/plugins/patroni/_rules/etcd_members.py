@@ -57,7 +57,8 @@ def _switched_off(member: EtcdMember, option: str, *, is_certain: bool = True) -
 def check_syntax(deployment: Deployment) -> Iterator[Problem]:
     """Report an etcd configuration file that cannot be parsed.
 
-    The finding can be uncertain, because etcd's YAML parser accepts more tags and values than Outlast's.
+    The finding can be marked as uncertain, because etcd's YAML parser accepts more tags and values than Outlast's
+    parser, so etcd may be able to read the file.
     """
     for member in deployment.stores.etcd_members:
         if error := member.failure:
@@ -69,7 +70,8 @@ def check_syntax(deployment: Deployment) -> Iterator[Problem]:
 def check_spelling(deployment: Deployment) -> Iterator[Problem]:
     """Report a variable or key that looks like a misspelt etcd option.
 
-    etcd ignores an unknown name. The finding is uncertain, because a script may use the name.
+    etcd ignores an unknown name. The finding is marked as uncertain, because the name may be meant for a script
+    instead of for etcd.
     """
     known = [*_VITAL_OPTIONS, *map(variable_name, _VITAL_OPTIONS)]
     for member in deployment.stores.etcd_members:
@@ -79,7 +81,7 @@ def check_spelling(deployment: Deployment) -> Iterator[Problem]:
 
 @DUPLICATE_IDENTITY
 def check_names_differ(deployment: Deployment) -> Iterator[Problem]:
-    """Report founding members with the same name. A member that joined later may reuse a name."""
+    """Report members that bootstrap the cluster under the same name. A member that joined later may reuse a name."""
     yield from repeated(member["name"] for member in _founders(deployment) if member["name"].file)
 
 
@@ -119,7 +121,7 @@ def check_flag_conflicts(deployment: Deployment) -> Iterator[Problem]:
     example=_example("ETCD_NAME=e4", "ETCD_NAME=e3"),
 )
 def check_name(deployment: Deployment) -> Iterator[Problem]:
-    """Report a member whose name is missing from ``initial-cluster``, where it looks up its own URLs."""
+    """Report a member whose name is missing from ``initial-cluster``. etcd looks up its own URLs there by name."""
     for member in deployment.stores.etcd_members:
         if member.peers and member.states_literally("name") and not member.own_peer_urls:
             yield Problem(member["name"], is_certain=member.has_literal_peers and not _is_running(deployment))
@@ -141,10 +143,12 @@ ETCD_LISTEN: Final = ReviewRule(
 
 
 def unreachable(deployment: Deployment, member: EtcdMember, option: str, address: str) -> Iterator[Problem]:
-    """Yield a problem if the URLs in a member's ``option`` do not cover ``address``.
+    """Yield a problem if ``address``, at which others reach a member, is not among the hosts of its URLs.
 
-    The finding is uncertain unless the member listens only on localhost, because address translation could
-    explain any other mismatch.
+    ``option`` names the etcd option that holds the URLs, such as ``listen-peer-urls``.
+
+    The finding is certain only if all the URLs are on localhost, because NAT could explain any other mismatch. It
+    is never certain for ``advertise-client-urls``.
     """
     addresses, at = deployment.addresses, member[option]
     # An unset option is checked only if the files are grouped by host. Otherwise a systemd unit that is not
@@ -181,8 +185,9 @@ def check_peer_address(deployment: Deployment) -> Iterator[Problem]:
 def check_peer_url(deployment: Deployment) -> Iterator[Problem]:
     """Report a peer URL whose scheme or port differs from the member's entry in ``initial-cluster``.
 
-    The finding is certain only for the advertised URL of a founding member, which etcd compares at its first
-    start. The listening port may be forwarded.
+    The finding is certain only for the advertised URL of a member that has yet to bootstrap the cluster, because
+    etcd compares the two URLs at its first start. A different listening port may be intended, if the port is
+    forwarded.
     """
     for member in deployment.stores.etcd_members:
         listed = set(map(_scheme_and_port, member.own_peer_urls)) if member.has_literal_peers else set()
@@ -210,7 +215,7 @@ def _scheme_and_port(url: str) -> tuple[str, int | None]:
     compares_files=True,
 )
 def check_founders_agree(deployment: Deployment) -> Iterator[Problem]:
-    """Report founding members whose ``initial-cluster`` or cluster token differs.
+    """Report members that bootstrap the cluster together but have a different ``initial-cluster`` or cluster token.
 
     If a member was added or replaced, the cluster has already formed, and the lists may just be out of date.
     The finding is then uncertain or omitted.
@@ -234,8 +239,8 @@ def _peer_urls(member: EtcdMember) -> list[str]:
 def _shows_replacement(members: list[EtcdMember]) -> bool:
     """Return whether the ``initial-cluster`` lists suggest that a member has been replaced.
 
-    That is so if one list names exactly the given members, and another list names a further member with
-    different URLs.
+    That is so if one member's list names exactly ``members``, and another member's list has an extra name whose
+    URLs are not in the first list.
     """
     names = {member["name"].text for member in members}
     current = next((member for member in members if member.peers.keys() == names), None)
@@ -287,7 +292,7 @@ def check_timing(deployment: Deployment) -> Iterator[Problem]:
     example=_example("ETCD_ELECTION_TIMEOUT=15000", "ETCD_ELECTION_TIMEOUT=2500"),
 )
 def check_election_time(deployment: Deployment) -> Iterator[Problem]:
-    """Report an election timeout of 10 s or more, which is Patroni's default ``retry_timeout``."""
+    """Report an election timeout of 10 s or more. An election can then outlast Patroni's default ``retry_timeout``."""
     for member in deployment.stores.etcd_members:
         if (member.milliseconds("election-timeout") or 0) >= _SLOW_ELECTION_MS:
             yield Problem(member["election-timeout"])
@@ -398,7 +403,8 @@ def check_data_directory(deployment: Deployment) -> Iterator[Problem]:
 def check_compaction(deployment: Deployment) -> Iterator[Problem]:
     """Report a voting member without auto-compaction, if Patroni uses the v3 API.
 
-    The v2 API keeps no old revisions. The user may run a compaction job instead, which the files do not show.
+    The v2 API is not affected, because it keeps no old revisions. The finding may not apply if the user runs a
+    separate compaction job, which the configuration files would not show.
     """
     if any(local.dcs_kind == "etcd3" for local in deployment.patroni.configs):
         for member in deployment.stores.etcd_members:

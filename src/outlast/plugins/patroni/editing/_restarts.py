@@ -28,7 +28,8 @@ def _standbys(spec: ClusterSpec, program: str, command: str) -> list[str]:
 def restart_patroni(spec: ClusterSpec) -> list[str]:
     """Return the steps of a rolling restart of Patroni, with a switchover if a standby can be promoted.
 
-    The user must stop if the switchover fails: Patroni refuses a candidate that lacks a required watchdog.
+    The steps tell the user to stop if the switchover fails. That can happen because Patroni refuses to promote a
+    standby that is configured to require a watchdog but has none.
     """
     standbys = _standbys(spec, "Patroni", _RESTART_PATRONI)
     if not any(node.role == "standby" and may_lead(member_tags(node)) for node in spec.nodes):
@@ -59,7 +60,10 @@ def restart_postgresql(spec: ClusterSpec) -> list[str]:
 
 
 def with_ctl_config(steps: list[str]) -> list[str]:
-    """Return the steps with explanatory notes before the first use of patronictl and of UNIT."""
+    """Return the steps, with one note before the first use of patronictl and one before the first use of UNIT.
+
+    The notes explain how patronictl finds its configuration, and that UNIT is a placeholder for a systemd unit.
+    """
     return _with_note(_with_note(steps, CTL_CONFIG, "patronictl "), _UNIT_NAME, " UNIT")
 
 

@@ -1,4 +1,4 @@
-"""What each modelled fault does to the simulated cluster, and what healing it undoes."""
+"""Injects and heals faults in the simulated Patroni cluster."""
 
 from __future__ import annotations
 
@@ -33,7 +33,9 @@ DCS_PROCESSES: Final = {"server": "etcd", "etcd": "etcd"}
 
 @dataclass(frozen=True, slots=True)
 class AimedFault:
-    """A drill step with resolved targets. Each method injects one fault and returns a function that heals it.
+    """A drill step whose targets are known host names.
+
+    Each public method injects one kind of fault into the simulation, and returns a function that heals it.
 
     The methods raise HostError where a real drill would record that the fault did not take effect. After
     healing, the caller must restart the targets' processes.
@@ -97,7 +99,10 @@ class AimedFault:
         return lambda: set_paused(is_paused=False)
 
     def process_stop(self) -> Heal:
-        """Send SIGTERM. For PostgreSQL, it also stops the WAL senders, so standbys miss the shutdown checkpoint."""
+        """Simulate SIGTERM.
+
+        If the target is PostgreSQL, its WAL senders stop too, so the standbys miss the shutdown checkpoint.
+        """
         cluster, world, processes = self.cluster, self.cluster.world, self._processes()
         for process in processes:
             if process.host not in cluster.daemons:

@@ -72,14 +72,17 @@ async def _ignored_slots(script: PatroniScript) -> None:
     """Patroni drops unknown replication slots unless they are listed in ignore_slots."""
     for name in ("kept", "stray"):
         await script.sql(A, f"SELECT pg_create_logical_replication_slot('{name}', 'pgoutput')")
-    for primary in (B, A):  # Patroni rereads the slots only when its role changes
+    # Switch over and back, because Patroni rereads a node's slots only when the node's role changes.
+    for primary in (B, A):
         await script.cluster.switchover(primary)
         await toolkit.whole(script.stage)
         await has_slots(script, A, "kept")
 
 
 async def _is_synchronised(script: PatroniScript, primary: str, standby: str) -> None:
-    async def copies() -> object:  # a copy becomes permanent only once the original has moved past it
+    # Advance the primary's slot on each poll. The standby's copy of the slot stays temporary until the primary's
+    # slot has moved past the copy's position.
+    async def copies() -> object:
         await script.sql(
             primary, "SELECT pg_log_standby_snapshot(), pg_logical_emit_message(true, 'outlast', '')"
         )

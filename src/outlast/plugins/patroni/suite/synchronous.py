@@ -137,7 +137,8 @@ async def _strict_quorum(script: PatroniScript) -> None:
 _STRICT_QUORUM: Final = (
     "sync=quorum",
     "patroni.synchronous_mode_strict=true",
-    # nosync is not enough, because a node outside the quorum can still win the other nodes' votes.
+    # Set nofailover too: a nosync node is outside the quorum, but could still win the other nodes' votes and be
+    # promoted.
     tagged("", "nosync: true, nofailover: true"),
 )
 

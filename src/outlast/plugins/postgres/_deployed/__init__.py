@@ -1,1 +1,4 @@
-"""Converts a deployment's effective settings into cluster specs for the failure and remedy catalogs, and edits them."""
+"""Describes the user's deployment files as cluster specs, and edits the settings in those files.
+
+Outlast uses the specs to choose which failures to test and which fixes to propose.
+"""

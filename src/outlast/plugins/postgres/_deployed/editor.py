@@ -1,4 +1,4 @@
-"""The base of the editors that ask a deployment which file decides a setting."""
+"""The base class of editors that change a setting in the user's file that determines its effective value."""
 
 from __future__ import annotations
 
@@ -14,21 +14,26 @@ from outlast.plugins.postgres.editing.editor import ConfigEditor, NotEditableErr
 class DeployedEditor(ConfigEditor, ABC):
     """An editor that changes each setting in the file from which the program takes its effective value.
 
-    In a subclass, list this class before the program's general editor among the base classes.
+    A subclass also inherits from the program's ordinary ``ConfigEditor``. List this class first, so that its
+    ``edits`` method takes precedence.
 
     Attributes:
-        files: The program's main files, which are passed to ``follow_up``. An edit may also change a file that they
-            include.
+        files: The paths of the program's main configuration files. An edit may also change a file that they
+            include. The main files are passed to ``follow_up``, which returns the manual steps that make the edits
+            take effect.
     """
 
     files: Sequence[str]
 
     @abstractmethod
     def file_edits(self, change: SettingsChange) -> Iterable[tuple[str, Edit]]:
-        """Yield each edit with its file, in order. The file is "" if Outlast generated it for the lab."""
+        """Yield (file, edit) for each edit, in order.
+
+        The file is "" if the setting is in a file that Outlast generated for the lab, which the user cannot edit.
+        """
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Yield one candidate: the new text of every file that ``file_edits`` changes."""
+        """Yield a single way to make the change: the new text of every file that ``file_edits`` changes."""
         texts: dict[str, str] = {}
         for file, edit in self.file_edits(change):
             if not file:
@@ -39,9 +44,9 @@ class DeployedEditor(ConfigEditor, ABC):
 
 
 def _name_in_diff(file: str, change: SettingsChange) -> str:
-    """Add a file to the snapshot that diffs are based on, and return its name there.
+    """Record a file's original text in ``change.snapshot``, for later diffs, and return the file's name there.
 
-    All links to a file share a name.
+    Paths that resolve to the same file through symbolic links get the same name.
     """
     with change.snapshot.active():
         Source.read(file)

@@ -1,4 +1,7 @@
-"""Implements ``ShowsFeatures`` for a cluster of PostgreSQL servers."""
+"""Probes whether synchronous replication, WAL archiving, logical slots and read ports work in a PostgreSQL cluster.
+
+This implements the ``ShowsFeatures`` protocol.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ from outlast.timeout_scaling import scaled
 class FeaturedServers(ProbedServers):
     """PostgreSQL servers whose replication, archiving, slots and read ports can be probed.
 
-    By default, probes only read.
+    The probes change nothing on the servers, unless a subclass sets ``_may_switch_wal``.
     """
 
     _features_wait_s = 20.0
@@ -39,7 +42,7 @@ class FeaturedServers(ProbedServers):
         return ()
 
     async def _features(self) -> Sequence[FeatureState]:
-        """Return the state of each feature that is configured. Raises ClusterError."""
+        """Return the state of each configured feature, such as WAL archiving or a read port. Raises ClusterError."""
         managed = await self._managed_slots()
         async with self._primary_session() as primary:
             states = [
@@ -51,14 +54,17 @@ class FeaturedServers(ProbedServers):
         return [state for state in states if state is not None]
 
     async def _features_again(self, wanted: Sequence[FeatureState], since_ns: int) -> Sequence[FeatureState]:
-        """Return the current state of these features. Raises ClusterError."""
+        """Probe the features in ``wanted`` again, and return their current states. Raises ClusterError."""
         async with self._primary_session() as primary:
             return [await self._feature_again(state, primary, since_ns) for state in wanted]
 
     async def _features_despite(
         self, wanted: Sequence[FeatureState], affected: Collection[str]
     ) -> Sequence[FeatureState]:
-        """Return the state of each read port that should work despite the ``affected`` members. Raises ClusterError."""
+        """Probe the read ports in ``wanted`` that should still work while the members in ``affected`` are down.
+
+        Return their states. Raises ClusterError.
+        """
         ports, spec = self._read_ports(), cast("Cluster", self).spec
         states = []
         for state in wanted:

@@ -1,4 +1,7 @@
-"""Reads the data files before a lab starts: refuses what cannot be loaded, and finds the extensions they need."""
+"""Checks the user's SQL files that are to be loaded into a lab, before the lab starts.
+
+It rejects statements that cannot be loaded, and finds the PostgreSQL extensions that the files create.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,10 @@ _INLINE_ROWS: Final = "put the rows into the file after COPY ... FROM stdin, as 
 
 
 def check_data(spec: ClusterSpec) -> dict[str, str]:
-    """Validate the data files, and return the file and line that first creates each extension. Raises ConfigError."""
+    """Validate the SQL files that the cluster's ``data`` setting lists. Raises ConfigError.
+
+    Return a mapping from each extension that they create to the file and line of its first CREATE EXTENSION.
+    """
     places: dict[str, str] = {}
     for path in DATA.of(spec):
         for name, place in _checked(path, stamp(path), spec.runtime).items():

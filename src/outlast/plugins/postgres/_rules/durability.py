@@ -139,7 +139,10 @@ def check_commit_is_flushed(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_commit_waits_for_readers(deployment: Deployment) -> Iterator[Problem]:
-    """Report ``remote_apply`` with a long standby delay, with which commits wait for queries that block replay."""
+    """Report ``synchronous_commit = remote_apply`` if ``max_standby_streaming_delay`` is 10 s or more, or unlimited.
+
+    A query on the standby can then block WAL replay for that long, and commits wait for the replay.
+    """
     for server in deployment.parameter_sets:
         delay_s = server.seconds("max_standby_streaming_delay")
         waits_for_replay = server.is_synchronous and server.choice("synchronous_commit") == "remote_apply"

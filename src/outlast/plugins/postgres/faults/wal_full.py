@@ -59,7 +59,7 @@ class WalFull(DiskFull, SqlFault):
         return Injection(self.name, targets, filled, {"checkpointers": checkpointers})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Fill the disk, then use up the segments that already exist."""
+        """Fill the disk, then switch WAL segments until the server has used up its preallocated segment files."""
         await super().act(cluster, injection)
         for target in injection.targets:
             for _segment in range(SEGMENTS_MAX):

@@ -1,4 +1,4 @@
-"""The records that importers keep for the checks that compare files with each other."""
+"""Data that the importers record from the user's configuration files, so that the files can be compared later."""
 
 from __future__ import annotations
 
@@ -33,12 +33,12 @@ class HbaRules:
 
 @dataclass(frozen=True, slots=True)
 class NeededLogin:
-    """A connection that the cluster's own programs make.
+    """A database connection that the cluster itself needs, such as a standby's, and that pg_hba.conf must allow.
 
     Attributes:
-        purpose: For example "replication".
-        user: None if no file names the role.
-        node: The only server that must accept it, or None for all.
+        purpose: What the connection is for, such as "replication".
+        user: The role that logs in, or None if none of the user's files names it.
+        node: The only server that must accept the connection, or None if every server must.
         has_password: False if the file that names the role gives it no password.
     """
 

@@ -1,4 +1,7 @@
-"""Rejects an import whose evidence is missing or contradictory, and names the option that resolves the problem."""
+"""Rejects an import if the user's files say too little about the cluster or contradict each other.
+
+The errors name the command-line option that resolves the problem.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ _DECISIVE: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_standb
 
 
 def check_understood(draft: Draft, files: Sequence[str]) -> None:
-    """Raise ConfigError if the import found no node, service, setting or fact in the files."""
+    """Raise ConfigError if the import learned nothing from the files, except perhaps the cluster's name."""
     settings = set(draft.settings) - {("name",)}
     has_read = any(item.basis is Basis.READ for items in draft.evidence.values() for item in items)
     _, named_at = draft.settings.get(("name",), (None, None))
@@ -36,7 +39,10 @@ def check_understood(draft: Draft, files: Sequence[str]) -> None:
 
 
 def check_manager(draft: Draft) -> None:
-    """Raise ConfigError unless the evidence or ``--system`` decides on one manager."""
+    """Raise ConfigError if the files point to several cluster managers, or to one that Outlast cannot run.
+
+    If the user has chosen a manager with ``--system``, there is no error, but there may be a warning.
+    """
     chosen = draft.options.system
     for name, at in draft.unsupported.items():
         if chosen is None:
@@ -86,9 +92,9 @@ def check_cluster(draft: Draft) -> None:
 
 
 def check_settings(draft: Draft, timing: Collection[Path]) -> None:
-    """Raise ConfigError if sources of equal precedence disagree on the synchronous mode, the version or a timeout.
+    """Raise ConfigError if the user's files disagree on the synchronous mode, the version or a timeout.
 
-    A disagreement on any other key is a warning.
+    Only values of equal precedence count as a disagreement. A disagreement on any other key is a warning.
     """
     for path, (other, at) in draft.disputed.items():
         if path not in draft.settings or str(switch(other)) == str(switch(draft.settings[path][0])):
@@ -107,9 +113,10 @@ def check_settings(draft: Draft, timing: Collection[Path]) -> None:
 
 
 def check_nodes(draft: Draft) -> None:
-    """Compare the nodes with each file that lists several of them, such as a proxy's file.
+    """Check the imported nodes against each file that lists several servers, such as a proxy's configuration.
 
-    Warn if a server cannot be matched, because it may then be counted as two nodes.
+    Warn if the file lists a server that no other file mentions, and also omits a node that other files mention. The
+    two may be the same server, which would then be counted as two nodes.
     """
     for file in sorted({file for node in draft.nodes for file in node.files}):
         listed = [node for node in draft.nodes if file in node.files and node.hosts]

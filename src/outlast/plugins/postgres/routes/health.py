@@ -75,7 +75,8 @@ class NodeHealth:
 
     async def watch(self) -> None:
         """Poll the server until cancelled, and reconnect after any error."""
-        import psycopg  # Imported late, so that the ports open without waiting 0.1 s for psycopg.
+        # Imported late, so that the health check ports open without waiting 0.1 s for this import.
+        import psycopg
 
         node, config = self._node, self._config
         while True:

@@ -143,7 +143,7 @@ def criterion_lines(checks: Sequence[CheckResult]) -> list[tuple[str, bool]]:
 
 
 def figure_lines(measured: SoakFigures) -> list[str]:
-    """Format the measurements that have no criterion: downtime, catch-up times, latencies, reads and resource use."""
+    """Format the measurements that do not decide the verdict: downtime, catch-up, latency, reads and resource use."""
     lines = [
         f"Failover at {failover.at_s} s, {failover.source} to {failover.to}: "
         f"led after {_seconds(failover.promoted_s)}, outage {_seconds(failover.outage_s)}, "

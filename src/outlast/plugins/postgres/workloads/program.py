@@ -28,7 +28,7 @@ class ProgramWorkload(SqlWorkload):
     worker_module: ClassVar[str] = "outlast.plugins.postgres.clients.own_program"
     names_timelines: ClassVar[bool] = False
     restarts: ClassVar[bool] = False
-    """Whether the program is started again if it ends before the load does."""
+    """Whether the program is started again if it exits before the workload's duration is over."""
     takes_rate: ClassVar[bool] = False
     """Whether the workload passes its ``rate`` setting on to the program."""
 
@@ -52,7 +52,8 @@ class ProgramWorkload(SqlWorkload):
     def check_settings(self, spec: WorkloadSpec) -> None:
         """Validate the settings as the base class does, and also reject a rate or pinned clients.
 
-        A rate is accepted only if ``takes_rate`` is set. Pinned clients cannot be passed on to a program.
+        A rate is accepted only if ``takes_rate`` is set. Pinned clients, which each stay connected to one node, are
+        never accepted, because the program makes its own connections.
         """
         super().check_settings(spec)
         if spec.rate_per_s is not None and not self.takes_rate:
@@ -69,7 +70,10 @@ class ProgramWorkload(SqlWorkload):
             )
 
     def timeout_refusal(self, name: str, seconds: float | None) -> str:
-        """Refuse every timeout except ``connect``, which libpq reads from the environment."""
+        """Return why a timeout cannot be set to ``seconds``, or "" if it can.
+
+        Only ``connect`` is supported, because it is the only one that Outlast passes to libpq in the environment.
+        """
         if seconds is None:
             return ""
         if name != "connect":

@@ -1,4 +1,4 @@
-"""How the soak writer's rows and operations are represented in a history. Its checker shares these definitions."""
+"""How a history represents the rows and operations of the ``soak-writer`` workload. Its checker uses this too."""
 
 from __future__ import annotations
 
@@ -7,13 +7,14 @@ from typing import Final
 BATCH_ROWS: Final = 10
 
 INSERT: Final = "soak-writer"
-"""The function name of an insert.
+"""The name under which a history records an insert.
 
-An insert's value is the row's number, and its payload is ``[id, fixed hash, state hash]``.
+An insert's value is the row's number, and its payload is ``[id, fixed hash, state hash]``. The fixed hash covers
+the columns that never change, and the state hash covers those that an update changes.
 """
 
 UPDATE: Final = "soak-update"
-"""The function name of an update.
+"""The name under which a history records an update.
 
 An update's payload is ``[[id, number, fixed hash, old state hash, new state hash], …]``.
 """
@@ -22,10 +23,10 @@ UPDATE_ROWS: Final = 5
 """The maximum number of rows that one update changes."""
 
 ROWS: Final = "/rows"
-"""The suffix that, after a workload's name, forms the key of that workload's full rows in the final read."""
+"""A suffix for a workload's name. The data read back after a run stores the workload's full rows under this key."""
 
 ROW_FIELDS: Final = ("id", "number", "fixed", "state", "updated_us")
-"""The fields of each row in the final read, which stores them in one flat array.
+"""The fields that are read back for each row after a run. All rows' fields are concatenated in one flat array.
 
 ``updated_us`` is the update time in µs since 1970 for a row of type UPDATE, 0 for INSERT, and -1 otherwise.
 """

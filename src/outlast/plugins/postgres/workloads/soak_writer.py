@@ -39,7 +39,8 @@ COLUMNS: Final = (
     "update_timestamp TIMESTAMP DEFAULT NOW(), operation_type VARCHAR(20) DEFAULT 'INSERT')"
 )
 
-# Each column's hash is the seed of the next. hash_record_extended would need PostgreSQL 14.
+# The columns' hashes are chained: each is the seed of the next. Hashing the whole row with hash_record_extended
+# would need PostgreSQL 14.
 FIXED_HASH: Final = (
     "hashint4extended(t.id, hashtextextended(coalesce(t.test_value, ''), "
     "coalesce(timestamp_hash_extended(t.insert_timestamp, 0), 0)))"
@@ -63,7 +64,7 @@ UPDATED_US_SQL: Final = (
     "CASE t.operation_type WHEN 'INSERT' THEN 0 "
     "WHEN 'UPDATE' THEN coalesce((extract(epoch FROM t.update_timestamp) * 1000000)::bigint, -1) ELSE -1 END"
 )
-"""SQL for the field ``updated_us`` of a row in ``t``. See ``ROW_FIELDS``."""
+"""SQL for a row's update time in µs since 1970: 0 if the row is still of type INSERT, and -1 if it is invalid."""
 
 _INSERT: Final = (
     f"INSERT INTO {TABLE} AS t (test_value, operation_type) VALUES ($1, 'INSERT') "
@@ -115,8 +116,9 @@ class SoakWriterWorkload(SqlWorkload):
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield inserts and updates.
 
-        The batches are assigned to the clients in round-robin order. The extra process that records unsent
-        operations uses a separate range of numbers.
+        The batches are assigned to the clients in round-robin order. The worker also has one extra process ID,
+        under which it records the operations that no client was free to send. Its inserts get numbers that no real
+        row has.
         """
         turn = process - options.first_process
         batch = turn + 1

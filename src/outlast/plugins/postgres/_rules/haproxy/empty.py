@@ -38,8 +38,8 @@ listen writes
 def check_not_empty(deployment: Deployment) -> Iterator[Problem]:
     """Report an haproxy.cfg that has no settings.
 
-    Unless the files are grouped by host, an empty file cannot be assigned to a host, so such files are listed
-    separately.
+    If the user's files are not grouped by host, nothing shows which host an empty file belongs to. Such a file is
+    then in ``deployment.empty_haproxy_files`` instead of ``deployment.haproxy``.
     """
     for file in deployment.empty_haproxy_files:
         yield Problem(FileSetting("haproxy", file))

@@ -1,4 +1,7 @@
-"""The logic that both ``cdc`` consumers share: follow the primary, find or create the slot, and record each session.
+"""The logic that the two change data capture (CDC) consumers of the ``cdc`` workload share.
+
+A consumer connects to the current primary, finds or creates its logical replication slot, and records each
+streaming session.
 
 The consumers filter nothing, so the checker sees exactly what the servers sent. On SIGTERM, they catch up and
 exit.
@@ -99,8 +102,8 @@ class CdcFollower(ABC):
             return _lsn(connection, _MARK)
 
     def _start(self, primary: Session) -> None:
-        # Start at the current position. The slot may be older than the publication, and decoding fails at
-        # positions where the publication does not exist yet.
+        # On the first connection, start at the current WAL position instead of the slot's. The slot may be older
+        # than the publication, and decoding fails at positions where the publication does not exist yet.
         if not self._offset_lsn:
             self._offset_lsn = self._confirmed_lsn = _lsn(primary, _MARK)
         if not primary.execute(_SLOT_LSN).fetchall():

@@ -1,4 +1,7 @@
-"""The driver kit's scorecard: a table of setups against faults, built from the scores in the runs' findings."""
+"""Builds and prints a table that shows how each configuration of a PostgreSQL driver coped with each fault.
+
+The scores come from the findings of runs of the ``drivers`` workload.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ from outlast.report.suite_report import MemberReport
 
 @dataclass(frozen=True, slots=True)
 class ScoreCell:
-    """The result of one setup under one fault. ``troubles`` describes its problems, worst first."""
+    """The result of one driver configuration under one fault. ``troubles`` describes its problems, worst first."""
 
     score: Score
     verdict: Verdict
@@ -33,11 +36,11 @@ class ScoreCell:
 
 @dataclass(frozen=True, slots=True)
 class Scorecard:
-    """The results of all setups under all faults.
+    """The results of all driver configurations under all faults.
 
     Attributes:
         runs: The run for each column, by fault name.
-        rows: The cells, by setup and then by fault name.
+        rows: The cells, by driver configuration and then by fault name.
     """
 
     runs: Mapping[str, RunReport]
