@@ -77,7 +77,7 @@ MARKERS: Final = (
 )
 
 _SHOWN: Final[WeakKeyDictionary[pytest.Item, tuple[int, int]]] = WeakKeyDictionary()
-"""The cluster's numbers of injected faults and of recordings at the start of each test.
+"""For each test, how many faults and recorded workloads its cluster already had when the test started.
 
 This is a global mapping because pytest 6 has no ``item.stash``.
 """
@@ -103,8 +103,8 @@ class ClusterRequest:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("outlast", "high-availability test clusters (outlast)")
-    # Skip the options that are already defined. If Holdfast is also installed, pytest may have loaded its plugin
-    # first, and that plugin's options cannot be removed.
+    # Skip the options that are already defined. If a release with Outlast's former name, Holdfast, is also
+    # installed, pytest may have loaded its plugin first, and that plugin's options cannot be removed.
     taken = {name for option in parser.getgroup("holdfast").options for name in option.names()}
 
     def addoption(name: str, **settings: Any) -> None:
@@ -222,7 +222,10 @@ def _is_default(wanted: ClusterRequest, config: pytest.Config) -> bool:
 
 
 def _may_use_django_elsewhere(item: pytest.Item) -> bool:
-    """Return whether Django is in use without the integration, so that it may be connected to another database."""
+    """Return whether the tests use Django while Outlast's Django plugin is off.
+
+    In that case, Django may be connected to a database other than the test's cluster.
+    """
     config = item.config
     return (
         "django.db" in sys.modules
@@ -349,7 +352,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Save and report a failed test's artifacts, and add the workloads' figures to the JUnit properties."""
+    """Save and report a failed test's artifacts, and add the workloads' measurements to the JUnit properties."""
     report = yield
     if report.failed and report.when == "setup" and _may_use_django_elsewhere(item):
         in_django_setup = "django_db_" in report.longreprtext
@@ -364,9 +367,8 @@ def pytest_runtest_makereport(
     if isinstance(cluster, OwnCluster):
         injected, recordings = _SHOWN.get(item, (0, 0))
         if report.when == "call":
-            item.user_properties += figures(
-                cluster.recordings[recordings:]
-            )  # JUnit takes the properties from the teardown report
+            # Add the properties to the item, not to this report, because JUnit reads the teardown report.
+            item.user_properties += figures(cluster.recordings[recordings:])
         if report.failed:
             keeps = bool(item.config.getoption("ha_keep"))
             cluster.keep = cluster.keep or keeps
@@ -378,7 +380,10 @@ def pytest_runtest_makereport(
 
 
 def _again(item: pytest.Item, cluster: OwnCluster, keeps: bool) -> list[str]:
-    """Return commands for debugging a failed test: to inspect a kept cluster, or else to rerun with --ha-keep."""
+    """Return commands for debugging a failed test.
+
+    They inspect the cluster if it stays running. Otherwise they rerun the test with --ha-keep.
+    """
     lab = shlex.quote(cluster.name)
     if _lab(item.config) or keeps:
         return [f"inspect   outlast status --lab {lab}; outlast psql --lab {lab}; outlast down --lab {lab}"]

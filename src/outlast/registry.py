@@ -25,11 +25,11 @@ ENTRY_POINT_GROUP: Final = "outlast.plugins"
 PartT = TypeVar("PartT")
 
 Listing = Mapping[str, object] | str
-"""The declaration of a plugin's parts of one kind, such as its faults.
+"""How a plugin lists the things of one kind that it adds, such as its faults. Each is called a "part".
 
-It maps each part's name to an object, or to a reference of the form ``"module:attribute"``. A module that starts
-with a dot is relative to the plugin's package. If the object is a class, it is instantiated without arguments. If
-it is a tuple, the element whose ``name`` matches is used.
+The listing maps each part's name to an object, or to a reference of the form ``"module:attribute"``. A module that
+starts with a dot is relative to the plugin's package. If the object is a class, it is instantiated without
+arguments. If it is a tuple, the element whose ``name`` matches is used.
 
 Presets, drills and suites may instead be declared with a glob pattern relative to the plugin's package, such as
 ``"presets/*.yaml"``. Each file's name without its suffix is then the part's name.
@@ -109,11 +109,14 @@ class _Entry(NamedTuple):
 
 
 _LOADED: Final[dict[str, dict[str, Any]]] = {}
-"""The parts that have been imported or assigned, by kind. All registries of the same kind share them."""
+"""The faults, systems and other plugin objects that have been imported or assigned, by kind and then by name.
+
+All registries of the same kind share these objects.
+"""
 
 
 class Registry(MutableMapping[str, PartT], Generic[PartT]):
-    """The parts of one kind, such as all faults, by name and in plugin order.
+    """The objects ("parts") of one kind that plugins provide, such as all faults, by name and in plugin order.
 
     Looking up a part imports it, and raises PluginError if that fails. ``values`` and ``items`` instead skip a
     broken part with a warning. Assigning to a name adds a part for this process only.
@@ -159,11 +162,11 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
         return sum(1 for _ in self)
 
     def values(self) -> list[PartT]:  # type: ignore[override]
-        """Return every part that can be imported."""
+        """Return every registered object, skipping with a warning those that cannot be imported."""
         return [part for _, part in self.items()]
 
     def items(self) -> list[tuple[str, PartT]]:  # type: ignore[override]
-        """Return a (name, part) pair for every part that can be imported."""
+        """Return every registered (name, object) pair, skipping with a warning those that cannot be imported."""
         found = []
         for name in self:
             try:
@@ -173,11 +176,11 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
         return found
 
     def built_in(self) -> list[PartT]:
-        """Return the parts of the built-in plugins, without reading entry points."""
+        """Return the objects that the built-in plugins register, without reading entry points."""
         return [self[name] for name in _built_in_entries(self.kind)]
 
     def built_in_names(self) -> tuple[str, ...]:
-        """Return the names that built-in plugins list. Imports no part and reads no entry points."""
+        """Return the names that built-in plugins register, without importing the objects or reading entry points."""
         return tuple(_built_in_entries(self.kind))
 
     def plugin_of(self, name: str) -> LoadedPlugin | None:
@@ -187,9 +190,9 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
 
     @contextmanager
     def skip_if_broken(self, name: str) -> Iterator[None]:
-        """Turn an exception in the block into a warning, if the part ``name`` is from a third-party plugin.
+        """Turn an exception in the block into a warning, if ``name`` was registered by a third-party plugin.
 
-        Use this in loops over all parts, so that one broken plugin does not stop the loop.
+        Use this in loops over the whole registry, so that one broken plugin does not stop the loop.
         """
         try:
             yield
@@ -200,7 +203,7 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
             warn_once(f"plugin {owner.name}: its {self.kind[:-1]} {name} is skipped: {_one_line(error)}")
 
     def _defect(self, name: str, part: Any) -> str | None:
-        """Return why an imported part is unusable, as a phrase such as "is missing start", or None if it is usable."""
+        """Return why a plugin's object is unusable, as a phrase such as "is missing start", or None if it is usable."""
         base = self._base
         if not _is_protocol(base) and not isinstance(part, base):
             return f"is not a {base.__name__}"
@@ -230,9 +233,10 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
 
 
 def missing_members(part: object, base: type) -> list[str]:
-    """Return the required members that a part lacks.
+    """Return the names of the public members that ``base`` requires and that the object ``part`` lacks.
 
-    These are the attributes that ``base`` declares without a default and, if it is a protocol, its methods.
+    ``base`` requires the attributes that it declares without a default. If it is a protocol, it also requires its
+    methods.
     """
     required: dict[str, object] = {}
     for declaring in reversed(base.__mro__):
@@ -285,7 +289,10 @@ def installed_plugins() -> tuple[LoadedPlugin, ...]:
 
 
 def warn_of_broken_plugins() -> None:
-    """Warn about third-party plugins that cannot be loaded or that have name conflicts. No parts are imported."""
+    """Warn about third-party plugins that cannot be loaded or that have name conflicts.
+
+    The faults, systems and other objects that the plugins list are not imported.
+    """
     if not installed_plugins():
         return
     for kind in fields(Plugin):
@@ -305,7 +312,7 @@ def _all_entries(kind: str) -> Mapping[str, _Entry]:
 
 
 def _merged(kind: str, known: Mapping[str, _Entry], plugins: tuple[LoadedPlugin, ...]) -> dict[str, _Entry]:
-    """Return ``known`` extended with the plugins' parts. If a name is listed twice, the first entry is kept."""
+    """Return ``known`` plus the plugins' entries of this kind. If a name is listed twice, the first entry is kept."""
     entries = dict(known)
     for owner in plugins:
         for name, reference in _listed(owner, kind):

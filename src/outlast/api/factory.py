@@ -44,7 +44,8 @@ def cluster(
         lab: Use this running lab instead of starting a new cluster. The lab is left running.
         dsn: Use an existing PostgreSQL cluster instead of a lab. No faults can be injected into it.
         name: The name of the new lab. By default, a unique name is generated.
-        route: A route, such as ``haproxy``, whose load balancer or pooler is added to the cluster.
+        route: How clients connect, such as through ``haproxy``. The load balancer or pooler that this needs is
+            added to the cluster.
         keep: Leave the lab running afterwards.
         limits: Timeouts and thresholds for waits and assertions.
         settings: Cluster settings such as ``nodes=3``, ``sync="on"`` or ``profile="fast"``; see ``outlast ls

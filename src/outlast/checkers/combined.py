@@ -1,4 +1,4 @@
-"""One finding for a limit that applies to several workloads."""
+"""Combines the results of the same check on several workloads into one result."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ class Combined:
 
     Attributes:
         parts: The checkers, by workload name.
-        add_up: Whether the limit applies to the sum of their values, as it does for lost writes.
+        add_up: Whether the check's limit applies to the sum of the values measured for all workloads, as it does
+            for lost writes.
     """
 
     parts: Mapping[str, Checker]
@@ -25,11 +26,11 @@ class Combined:
 
     @property
     def name(self) -> str:
-        """The name of the check, which all parts share."""
+        """The name of the check, which is the same for every workload's checker."""
         return next(iter(self.parts.values())).name
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return one finding that joins the summaries of all parts and lists their evidence, worst first."""
+        """Run every workload's checker, and return one result with all summaries and evidence, worst evidence first."""
         found = {label: part.check(history, deadline) for label, part in self.parts.items()}
         verdict = worst(finding.verdict for finding in found.values())
         ordered = sorted(

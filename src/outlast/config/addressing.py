@@ -1,4 +1,4 @@
-"""Assigns addresses and published ports to members. The same document always gets the same assignment."""
+"""Assigns IP addresses and published ports to a cluster's hosts, always the same for the same cluster file."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def check_address(subnet: str, address: str, path: Path) -> None:
     """Reject an address that is outside the subnet, or is its network, gateway or broadcast address.
 
     Args:
-        path: The address's location in the document, for the error.
+        path: The address's key path in the cluster file, for the error message.
     """
     network = IPv4Network(subnet)
     host = IPv4Address(address)
@@ -66,7 +66,7 @@ def virtual_address(subnet: str, given: object, members: Sequence[Member], path:
 
     Args:
         given: The configured address. If it is empty, the subnet's second host address is used.
-        path: The setting's location in the document, for errors.
+        path: The setting's key path in the cluster file, for error messages.
     """
     try:
         address = str(IPv4Address(str(given)) if given else IPv4Network(subnet)[2])

@@ -32,7 +32,7 @@ class Override:
 
     @property
     def place(self) -> Place:
-        """The location that errors about this value report."""
+        """The ``--set`` argument, as the location to show in an error message about this value."""
         return Place(f"--set {self.text}")
 
 
@@ -80,8 +80,9 @@ def apply_overrides(
 def _with_override(document: Document, override: Override) -> Document:
     """Apply one override.
 
-    A section with a ``shorthand`` may be either a string or a mapping that contains the string. An override in
-    one form keeps what was set in the other form.
+    Some sections can be written as a plain string, which is short for a mapping with that string under the
+    section's ``shorthand`` key. Setting another key in such a section keeps the string. Setting the string keeps
+    the other keys.
     """
     path, key = override.path, override.path[0]
     present = document.data.get(key)

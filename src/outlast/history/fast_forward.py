@@ -1,6 +1,6 @@
-"""The record of fast-forward, which skips the wait for failure detection after a power-off.
+"""What a run records about fast-forward, the option that skips the wait for failure detection after a power-off.
 
-A run stores this record in the details of the fault.
+The record is stored in the ``details`` of the power-off fault.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from outlast.history.documents import Documented
 from outlast.history.history import FaultRecord
 
 FAST_FORWARD: Final = "fast_forward"
-"""The name that is used for fast-forward as a drill key, as a key in a fault's details, and as a check."""
+"""The name of the option that skips failure detection: in a drill file, in a fault's details, and as a check."""
 
 SKIPPED_DETECTION: Final = (
     "Fast-forward: detection was skipped, so downtime and availability were not checked"

@@ -24,13 +24,13 @@ RUNS: Final = "OUTLAST_RUNS"
 """The environment variable that overrides the runs directory. A campaign sets it to keep its runs together."""
 
 STARTED_PROJECT: Final = "compose.json"
-"""A file in an attached lab's directory, which records that ``up --compose`` started its Compose project.
+"""A marker file in a lab's directory. It records that ``outlast up --compose`` started the user's Compose project.
 
 ``down`` removes the project only if this file exists.
 """
 
 SCRATCH_PROJECT: Final = "scratch.json"
-"""A file in an attached lab's directory, which records that the lab is a scratch copy of a Compose project."""
+"""A marker file in a lab's directory. It records that the lab is a temporary copy of the user's Compose project."""
 
 
 def _base(name: str, xdg: str, default: str) -> Path:

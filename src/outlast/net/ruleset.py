@@ -72,9 +72,9 @@ def pairs(rule: Rule) -> Iterator[Pair]:
 def with_netem(rules: Sequence[Rule]) -> list[Rule]:
     """Return the rules, with ``by_netem`` set on each rule whose delay netem will produce.
 
-    A packet can pass through only one traffic class. On each link, a bandwidth limit gets that class if there
-    is one. Otherwise the oldest delay that netem can produce gets it. Any other delays use NFQUEUE, so that
-    they add up.
+    A packet can pass through only one tc traffic class, so only one rule on each link can use tc. A bandwidth limit
+    has priority. If the link has none, the first delay that netem can produce uses tc. All other delays use
+    NFQUEUE, so that the delays on a link add up.
     """
     taken = {pair for rule in rules if rule.conditions.rate_kbit for pair in pairs(rule)}
     chosen = []
@@ -100,7 +100,10 @@ class TrafficClass:
 
 
 def traffic_classes(rules: Sequence[Rule]) -> list[TrafficClass]:
-    """Return the classes that the rules need on the bridge's ports, one per rule and (source, destination) pair."""
+    """Return the HTB classes to create on the bridge's ports.
+
+    A rule that limits bandwidth or uses netem needs one class for each of its (source, destination) pairs.
+    """
     return [
         TrafficClass(destination, _minor(rule, source), rule.conditions)
         for rule in rules
@@ -120,9 +123,9 @@ def damaged_queue(rule: Rule) -> int:
 
 
 def counts_packets(rule: Rule) -> bool:
-    """Return whether a rule must see individual packets.
+    """Return whether a rule works correctly only on packets of their real size.
 
-    A virtual link normally carries packets merged into GSO packets of up to 64 KiB.
+    This matters because a virtual link normally merges packets into GSO packets of up to 64 KiB.
     """
     wanted = rule.conditions
     shares = wanted.loss_percent, wanted.duplicate_percent, wanted.corrupt_percent
@@ -133,9 +136,9 @@ def bridge_table(rules: Sequence[Rule], ports: Mapping[str, int] | None = None) 
     """Return the batch that replaces the bridge table, or removes it if no rule needs it.
 
     Args:
-        ports: The index of each powered-on host's bridge port, by address. A partition uses the ports to
-            block multicast frames, such as VRRP advertisements, because their destination MAC address
-            identifies no host.
+        ports: The interface index of each powered-on host's bridge port, by the host's address. A partition needs
+            these to block multicast frames, such as VRRP advertisements. The destination MAC address of such a
+            frame identifies no host.
     """
     table = _Table(nft.FAMILY_BRIDGE, by_mac=True)
     table.chain(_CHAIN, nft.HOOK_FORWARD, 0)
@@ -160,7 +163,7 @@ def bridge_table(rules: Sequence[Rule], ports: Mapping[str, int] | None = None) 
 
 
 def sending_classes(rules: Sequence[Rule], address: str) -> list[TrafficClass]:
-    """Return the classes that a host needs on its own device for outgoing packets, one per rule and destination."""
+    """Return the HTB classes that shape a host's outgoing packets on its own device, one per rule and destination."""
     return [
         TrafficClass(destination, _numbered(rule, place), rule.conditions)
         for rule in rules
@@ -171,7 +174,10 @@ def sending_classes(rules: Sequence[Rule], address: str) -> list[TrafficClass]:
 
 
 def host_table(rules: Sequence[Rule], address: str) -> list[NetlinkMessage]:
-    """Return the batch that replaces the table that filters a host's own traffic, or removes it if it is unused."""
+    """Return the batch that replaces the table in which a host filters its own traffic.
+
+    If no rule needs the table, the batch removes it.
+    """
     table = _Table(nft.FAMILY_IPV4)
     table.chain(_RECEIVED, nft.HOOK_PREROUTING, _BEFORE_ROUTING - 1)
     table.chain(_SENT, nft.HOOK_POSTROUTING, 0)
@@ -228,8 +234,9 @@ def cut_table(
     Args:
         address: The machine's own address.
         owned: Whether the kernel removes the table when the socket that created it is closed.
-        virtual: The virtual IPs that move between the machines. If given, a partition that blocks all traffic
-            also covers these IPs, the machine's other addresses, and VRRP's multicast.
+        virtual: The virtual IPs that move between the machines. If this is not None, a rule that blocks all traffic
+            with a peer is widened. It then applies to every address of this machine, and also blocks these virtual
+            IPs and VRRP's multicast.
         open_ports: Local TCP ports that stay reachable.
         callers: If given, only these remote (address, port) pairs can use ``open_ports``. Port 0 matches any
             port.
@@ -356,7 +363,11 @@ def _is_plain_cut(rule: Rule) -> bool:
 
 
 def _minor(rule: Rule, source: str) -> int:
-    """Return a class number for a rule and source. It is unique as long as only a few rules are active at once."""
+    """Return the minor number of the HTB class for a rule and one of its sources.
+
+    The numbers wrap around, so they are distinct only while the active rules' ids are within about 1,000 of each
+    other.
+    """
     return _numbered(rule, rule.sources.index(source))
 
 
@@ -390,7 +401,10 @@ class _Table:
         self._rules.append(nft.new_rule(self.family, self.name, chain, [*sort, *expressions]))
 
     def spare(self, chain: str, open_ports: Collection[int], callers: Sequence[tuple[str, int]]) -> None:
-        """Add rules that accept TCP traffic on the local ``open_ports``, from ``callers`` only if any are given."""
+        """Add rules that accept TCP traffic on the local ``open_ports``.
+
+        If ``callers`` is not empty, only those remote (address, port) pairs are accepted.
+        """
         if not open_ports:
             return
         comes = chain == _RECEIVED
@@ -436,7 +450,10 @@ class _Table:
                 yield [*self.link(some), *transport, *which, *kind]
 
     def match_servers(self, rule: Rule, *, comes: bool) -> Iterator[list[nft.Expression]]:
-        """Yield matches for packets that come from (if ``comes``) or go to a rule's ports on any other machine."""
+        """Yield matches for the traffic between this machine and a rule's ports on any other machine.
+
+        They match incoming packets if ``comes`` is true, and outgoing packets otherwise.
+        """
         transport = nft.transport_in(*self._set(_TRANSPORTS_WITH_PORTS))
         ports = self._set([struct.pack(">H", port) for port in sorted(set(rule.ports))])
         for kind in _kinds(rule.packets):

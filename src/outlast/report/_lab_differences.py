@@ -1,4 +1,4 @@
-"""Shows how a lab differed from the imported files: in a terminal, in JUnit and in a run's JSON."""
+"""Shows how a lab differed from the user's configuration files: in a terminal, in JUnit and in a run's JSON."""
 
 from __future__ import annotations
 
@@ -19,7 +19,8 @@ def add_differences(out: Lines, differences: Sequence[LabDifference], *, brief: 
     """Add the differences between the lab and the user's files to a terminal report.
 
     Args:
-        brief: Whether to omit the harmless differences and truncate a long list.
+        brief: Whether to truncate a long list and omit the harmless differences. A failing ``archive_command`` is
+            shown even then.
     """
     lines = described(differences)
     if brief and len(lines) > _BRIEF_MAX + 1:

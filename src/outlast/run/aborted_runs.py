@@ -39,12 +39,12 @@ from outlast.systems.base import Cluster
 
 @dataclass(frozen=True, slots=True)
 class Unjudged:
-    """The state of a run that ended without a checked history.
+    """What is known about a run that ended before its history could be checked, so that it can still be stored.
 
     Attributes:
         began_ns: The monotonic time at which the run began.
         cluster: The cluster, or None if no cluster was started.
-        drill: The drill's document, or {} for a check that is written in code.
+        drill: The drill as JSON, or {} if the run was a suite test that is written in Python instead of as a drill.
         start_ns: When the workload started, or 0 if it never did.
         end_ns: When the workload ended, or 0.
         lateness: Measurements of how much this machine's load delayed Outlast.
@@ -92,7 +92,10 @@ def error_finding(error: Exception) -> Finding:
 
 
 async def code_report(what: Unjudged, findings: Sequence[Finding], request: RunRequest) -> CodeCheckReport:
-    """Return the report for a check that has no recorded workload. The result is stored unless it passed."""
+    """Return the report for a suite test that is written in Python and records no workload.
+
+    Unless the test passed, its result is also stored as a run.
+    """
     if request.accept_differences:
         what = replace(what, spec=replace(what.spec, accept_differences=True))
     findings = [*findings, *difference_findings(to_document(what.spec))]
@@ -162,7 +165,7 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
         operator_actions=() if what.cluster is None else operator_actions(what.cluster, since_ns),
     )
     diagnostician = diagnostician_for(document)
-    # Keep the cause of a finding that has one. A check written in code may set the cause itself.
+    # Diagnose only the findings that have no cause yet. A suite test written in Python may have set one itself.
     explained = (
         finding if finding.cause else diagnostician.explained(finding, history) for finding in findings
     )

@@ -1,4 +1,4 @@
-"""Converts the logs and events that a cluster collected into run notes, which reports display."""
+"""Converts a cluster's logs and events into entries for a stored run's ``notes``, which reports display."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from outlast.systems.base import Cluster
 from outlast.systems.remote import CollectsLogs
 
 LINES_MAX: Final = 300
-"""The maximum number of log lines that the notes keep for each node."""
+"""The maximum number of log lines for each node that are stored in a run's ``notes``, for its report."""
 EVENTS_MAX: Final = 300
 EVENTS_FILE: Final = "events.log"
 
@@ -25,7 +25,9 @@ EVENTS_FILE: Final = "events.log"
 async def collect_logs(
     cluster: Cluster, folder: Path, start_ns: int, faults: Sequence[FaultRecord]
 ) -> dict[str, JSON]:
-    """Return the run notes with a cluster's logs and events, and write the events to the run's directory.
+    """Return a cluster's logs and events as entries for the stored run's ``notes``.
+
+    The events are also written to a file below ``folder``, the run's directory.
 
     The result is empty if the cluster does not implement ``CollectsLogs``.
     """
@@ -71,6 +73,6 @@ def _store_events(events: Sequence[RunLogEntry], place: Path) -> None:
         text = "".join(
             f"{event.at_s:.1f} s {event.node} {event.source}: {event.counted_text}\n" for event in events
         )
-        with contextlib.suppress(OSError):  # the events are also in the run's document
+        with contextlib.suppress(OSError):  # this file is optional: the run's notes have the events too
             place.mkdir(exist_ok=True, mode=0o700)
             (place / EVENTS_FILE).write_text(text, encoding="utf-8")

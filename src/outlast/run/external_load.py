@@ -100,7 +100,7 @@ async def load_external(
 
 
 class _EndpointSubject(Subject):
-    """A cluster that cannot be observed. Its data can only be read back through the client protocol."""
+    """The user's cluster as the subject of a run. Outlast cannot probe its nodes, and can only read its data back."""
 
     def __init__(
         self, config: WorkerConfig, drill: DrillSpec, document: RunDocument, start: RunStart, say: Progress
@@ -133,7 +133,7 @@ class _EndpointSubject(Subject):
 
 
 class _SteadyLoad(RunDriver):
-    """A driver that runs one worker on this machine, for ``duration_s`` after the first acknowledgement."""
+    """Runs the workload in one local process, until ``duration_s`` after its first acknowledged operation."""
 
     def __init__(self, config: WorkerConfig, folder: Path, duration_s: float, say: Progress) -> None:
         self._config = config
@@ -237,8 +237,8 @@ def _config(endpoint: ExternalEndpoint, load: WorkloadSpec, seed: int) -> Worker
 
 async def _reach(config: WorkerConfig) -> None:
     try:
-        # Connect as the last client, which never joins a consumer group. If this short-lived client joined a
-        # group, the group would wait for it until its session expired.
+        # Use the highest client number, because that client never joins a Kafka consumer group. If this short-lived
+        # connection joined a group, the group would wait for it until its session expired.
         client = client_for(config, config.clients - 1)
     except ConfigError as error:
         raise ConfigError(

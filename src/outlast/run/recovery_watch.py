@@ -57,8 +57,8 @@ class RecoveryWatch:
             ):
                 healthy_ns = None
             elif healthy_ns is None:
-                # Query the cluster only after the observations look good, because the query logs in to every
-                # server.
+                # Run the full health check only after the background probes show recovery, because it logs in to
+                # every server.
                 missing, pause_s = (await self._cluster.view()).missing, VIEW_POLL_S
                 if not missing:
                     healthy_ns, missing, pause_s = (
@@ -93,8 +93,8 @@ def unsettled(
     since_ns = max(*healed, _last_change_ns(of_nodes))
     if at_ns < since_ns + STEADY_NS:
         return "a fault had just been healed, or a node had just changed its role"
-    # Include observations from just before since_ns, because they show the primary's position that the other
-    # nodes must reach.
+    # Include observations from just before since_ns, because they show the primary's WAL position, which the other
+    # nodes must catch up with.
     recent = [
         seen for seen in observations if seen.at_ns >= since_ns - STEADY_NS or seen.source == "balancer"
     ]

@@ -32,8 +32,8 @@ class RunRequest:
         keep: Whether to leave a new lab running afterwards.
         say: Receives progress messages.
         new_folder: Creates the directory for a run, given its name.
-        accept_differences: Whether to turn on the cluster setting ``accept_differences``, even for a lab that
-            is already running.
+        accept_differences: Whether the user accepts that the lab differs from their configuration files. This turns
+            on the cluster setting of the same name, even for a lab that is already running.
     """
 
     seed: int

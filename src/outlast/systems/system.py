@@ -57,11 +57,11 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         other_builds: The programs in the ``bin`` setting that the system runs in addition to its server.
         manager_starts_server: Whether a node's cluster manager starts the other processes, so that Outlast starts
             only the manager.
-        parent_processes: Maps a process name that selects only a parent process to the name that selects the parent
-            together with its children.
+        parent_processes: Process names for faults, such as ``{"postmaster": "postgres"}``. Each key selects only a
+            parent process. Its value selects that parent together with its children.
         pid_files: The pid file of each process tree in ``parent_processes``, relative to the host's directory.
-        target_needs: Maps each symbolic target that this system provides to a description of what a cluster needs
-            in order to have that target.
+        target_needs: The fault targets that this system adds, such as ``monitor``. Each maps to a phrase, for error
+            messages, that says what kind of cluster has this target.
         dcs_disk_hint: The hint to show when a disk fault targets a DCS member, which has no disk of its own.
         machine_checks: The checks that ``outlast doctor`` runs on this machine. A check that several systems share
             runs once.
@@ -71,8 +71,8 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         weaknesses: The known failures that drills are expected to find. The first entry that matches a drill
             applies.
         knob: The timeout that ``outlast tune`` varies, or None if the system cannot be tuned.
-        fails_over_slowly: Whether suites raise their failover time limit to the downtime of the outage model, if
-            that downtime is longer.
+        fails_over_slowly: Whether a failover may take longer than the fixed time limit in the test suites. If so,
+            suites allow the downtime that the cluster's configured timeouts predict, when that is longer.
     """
 
     name: str
@@ -149,7 +149,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """
 
     async def complete(self, cluster: ClusterT, progress: Progress) -> None:
-        """Wait until a deployed cluster's view is ready. Raises as ``deploy`` does."""
+        """Finish starting a deployed cluster, and wait until it is healthy. Raises ClusterError on timeout."""
 
     async def populate(self, cluster: ClusterT, progress: Progress) -> None:
         """Load the initial data while the standbys join. Services start afterwards."""
@@ -168,9 +168,9 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return spec.sync != "off"
 
     def target_hosts(self, spec: ClusterSpec, target: str) -> tuple[str, ...]:
-        """Return the candidate hosts for one of this system's symbolic targets.
+        """Return the hosts to which a fault target that this system adds, such as ``entry-host``, may refer.
 
-        The target resolves to the candidate whose state equals the target's name.
+        The fault is injected into a host whose reported state at that time equals the target's name.
         """
         return ()
 
@@ -181,13 +181,16 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return f"the data of a {spec.system} cluster cannot be reset"
 
     async def take_baseline(self, cluster: ClusterT) -> ClusterState:
-        """Return the present state of a healthy cluster. Raises ClusterError."""
+        """Capture the state of a healthy cluster, so that it can be reset to that state. Raises ClusterError."""
         raise ClusterError(f"the data of a {cluster.spec.system} cluster cannot be reset")
 
     # Assessment
 
     async def _state_to_share(self, cluster: ClusterT) -> ClusterState:
-        """Return the baseline to which a lab is reset before an assessment reuses it. Raises ClusterError."""
+        """Capture the state to which an assessment resets the lab before it runs another drill there.
+
+        Raises ClusterError.
+        """
         if obstacle := self.reuse_obstacle(cluster.spec):
             raise ClusterError(obstacle)
         return await self.take_baseline(cluster)
@@ -208,11 +211,11 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return ()
 
     def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
-        """Return the setting changes that may remove a finding, smallest change first."""
+        """Return the setting changes that may fix a problem that an assessment found, smallest change first."""
         return ()
 
     def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
-        """Return advice for a finding that no setting can remove, or ""."""
+        """Return advice for a problem that an assessment found and that no setting can fix, or ""."""
         return ""
 
     def intended_wait(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
@@ -220,14 +223,19 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return ""
 
     def _remedied(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec | None:
-        """Return the spec with a remedy's settings applied, or None if they are ordinary ``--set`` overrides.
+        """Return the spec with the settings of a proposed fix applied.
+
+        Return None if the caller should apply the settings itself, as ordinary ``--set`` overrides.
 
         Raises UnavailableError if the settings cannot be applied.
         """
         return None
 
     def _precautions(self, spec: ClusterSpec, review: Sequence[ReviewItem]) -> Sequence[Remedy]:
-        """Return the changes to include in every fix, because they prevent problems that drills find only by chance."""
+        """Return changes to add to any fix that an assessment proposes.
+
+        They prevent problems that the review has reported, but that a drill would reveal only by chance.
+        """
         return ()
 
     def _packed(self, spec: ClusterSpec) -> bytes:
@@ -242,7 +250,10 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return None
 
     def _unrepaired(self, spec: ClusterSpec) -> ClusterSpec:
-        """Return the spec with the lab's workarounds for program defects turned off, unless the user enabled them."""
+        """Return the spec without the workarounds that a lab applies by default for bugs in the system under test.
+
+        A workaround that the user enabled explicitly stays on.
+        """
         return spec
 
     def _loop_query(self, spec: ClusterSpec) -> str:
@@ -253,7 +264,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     """How many seconds longer than a typical lab this system's labs take to start."""
 
     def _simulated(self, spec: ClusterSpec) -> ClusterSpec:
-        """Return the spec to simulate in order to propose drills for this cluster."""
+        """Return the spec that an assessment gives to the simulator, when it searches for more drills to run."""
         return spec
 
     def simulation_obstacle(self, spec: ClusterSpec) -> str | None:
@@ -267,15 +278,16 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     # Reports
 
     def _layout(self, cluster: Mapping[str, JSON]) -> dict[str, str]:
-        """Return the facts about a stored cluster's hosts that the log rules need, as a flat mapping.
+        """Describe the hosts of a stored run's cluster, for the rules that identify a failure's cause in the logs.
 
-        The keys ``entry.host`` and ``entry.program`` name the clients' entry point, if there is exactly one. The
-        key ``member.HOST`` holds the cluster manager's name for a host.
+        If all clients must connect through one program on one host, such as a single HAProxy, the keys
+        ``entry.program`` and ``entry.host`` name them. The key ``member.HOST`` holds the name by which the cluster
+        manager knows HOST.
         """
         return {}
 
     def log_rules(self) -> list[Path]:
-        """Return the files of rules that identify causes in logs.
+        """Return the files of rules that identify the cause of a failed check from the logs.
 
         These are the ``causes.yaml`` files next to the modules of this class and its bases, in method
         resolution order.
@@ -314,7 +326,10 @@ def check_dataset_rows(spec: ClusterSpec) -> None:
 async def publish(
     lab: Lab, spec: ClusterSpec, ports: Mapping[str, int], member: NodeSpec | ServiceSpec
 ) -> None:
-    """Publish each of a member's ports, at the port that the spec assigns to it or else at a free one."""
+    """Make a member's ports reachable from outside the lab.
+
+    Each one is published on the port number that the spec gives for it, or else on a free port.
+    """
     for name, port in ports.items():
         if name.split("/")[0] == member.name:
             await lab.publish(name, member.address, port, spec.ports.get(name))

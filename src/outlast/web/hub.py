@@ -19,12 +19,12 @@ from outlast.web.lab_watch import LabWatch
 from outlast.web.run_index import RunIndex
 
 WAITING_MAX: Final = 500
-"""The queue size for each reader. If a slow reader's queue overflows, its stream ends and its page reconnects."""
+"""The number of events that may be queued for one browser page. On overflow, its stream ends and it reconnects."""
 
 LISTS_S: Final = 1.0
 QUIET_S: Final = 15.0
 LINGER_S: Final = 10.0
-"""How long an attached cluster is still watched after its last reader has left, in case the page is reloading."""
+"""How long an attached cluster is still polled after the last page that shows it has closed, in case of a reload."""
 
 Message = tuple[str, str]
 
@@ -91,7 +91,7 @@ class Hub:
                 asyncio.get_running_loop().call_later(LINGER_S, self._forget, lab)
 
     def send(self, lab: str | None, kind: str, document: JSON) -> None:
-        """Send a message to the readers of a lab, or to all readers if ``lab`` is None."""
+        """Send an event to the browser pages that show ``lab``, or to all pages if ``lab`` is None."""
         message = encode_event(kind, document)
         for queue, about in list(self._readers.items()):
             if lab is not None and about != lab:
@@ -105,7 +105,7 @@ class Hub:
                 queue.put_nowait(None)
 
     async def end(self) -> None:
-        """End every stream, watch and job."""
+        """End every page's event stream, stop watching the labs, and end every job."""
         for queue in list(self._readers):
             while not queue.empty():
                 queue.get_nowait()
@@ -153,9 +153,9 @@ class Hub:
 
 
 def _is_local(lab: str) -> bool:
-    """Return whether a lab is known to be local.
+    """Return whether a lab is known to be one that Outlast runs itself, and not an attached cluster.
 
-    Until its spec is written, a lab may turn out to be an attached cluster.
+    The result is False until the lab's spec file is written, because either is possible until then.
     """
     return (labs_folder() / lab / lookup.SPEC_NAME).exists() and not lookup.is_attached(lab)
 

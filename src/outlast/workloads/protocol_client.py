@@ -1,8 +1,8 @@
-"""The interface of an asyncio client for a routed workload.
+"""The interface of the asyncio clients that run a workload over a plugin's own protocol, such as Kafka's.
 
 ``protocol_worker.py`` drives such clients. A plugin provides a client by listing a ``ClientFactory`` in
-``Plugin.clients`` under the name ``"WORKLOAD/PROTOCOL"``. PROTOCOL is the ``kind`` of the route that the workload
-uses.
+``Plugin.clients`` under the name ``"WORKLOAD/PROTOCOL"``. PROTOCOL is the ``kind`` of the workload's route, the
+named endpoint through which its clients reach the cluster.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ async def close_client(client: ProtocolClient) -> None:
 
 @runtime_checkable
 class Routed(Protocol):
-    """A workload whose clients connect through a specific route, which the workload names."""
+    """A workload that names the route (one of the cluster's client endpoints) to which its clients connect."""
 
     @property
     def name(self) -> str:
@@ -80,12 +80,15 @@ class Routed(Protocol):
 
     @property
     def route(self) -> str:
-        """The name of one of the cluster's routes, such as ``log-primary``."""
+        """The name of the cluster endpoint to which the clients connect, such as ``log-primary``."""
         ...
 
 
 Contents = Mapping[str, I64]
-"""The result of a final read: all values, sorted, under the workload's name, and any other data for its checks."""
+"""The data that is read back from the cluster at the end of a run.
+
+The entry with the workload's name holds all values, sorted. Any other entries hold more data for its checks.
+"""
 
 
 class ClientFactory(NamedTuple):
@@ -94,8 +97,8 @@ class ClientFactory(NamedTuple):
     Args:
         make: A function that creates a client from the worker's configuration and the client's number. It raises
             ValueError for an invalid DSN.
-        read: A function that performs the final read on the clients' host, and raises OSError if it fails. If this
-            is None, the workload is checked from its operations alone.
+        read: A function that reads the workload's data back at the end of a run, and raises OSError if it fails. It
+            runs on the clients' host. If this is None, only the recorded operations are checked.
         is_default: Whether ``outlast load --bootstrap`` uses this protocol for the workload by default.
         durability: What an acknowledgement guarantees. The report of ``outlast load`` displays this text.
         check_config: A function that raises ConfigError for an invalid ``--client-config`` file. If this is None,

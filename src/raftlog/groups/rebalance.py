@@ -49,8 +49,8 @@ class _Seat:
     Attributes:
         silent_at: The coordinator's time at which the member's session expires. It does not expire while the
             member is waiting for a response.
-        joining: The ticket of its pending JoinGroup request, if any.
-        syncing: The ticket of its pending SyncGroup request, if any.
+        joining: The opaque handle ("ticket") for answering the member's pending JoinGroup request, or None.
+        syncing: The opaque handle for answering the member's pending SyncGroup request, or None.
     """
 
     member: Member
@@ -124,7 +124,7 @@ class Rebalance:
     # --- events -------------------------------------------------------------------------------------------
 
     def handle(self, event: Event, ticket: object, now: float) -> None:
-        """Handle an event. Its answer may be deferred."""
+        """Handle a member's request. The reply is added to ``decisions`` together with ``ticket``, now or later."""
         if isinstance(event, Heartbeat):
             self._answer(ticket, self._heartbeat(event, now))
         elif self._then is not None:
@@ -137,7 +137,10 @@ class Rebalance:
             self._leave(event, ticket, now)
 
     def stored(self, outcome: Outcome, group: Group | None, now: float) -> None:
-        """Continue after the command in flight was applied or has failed. ``group`` is the current replicated state."""
+        """Continue after the command that this group proposed to the log was applied or has failed.
+
+        ``group`` is the group's current replicated state.
+        """
         then, self._then = self._then, None
         if outcome.error or group is None or then is None:
             self.give_up()
@@ -156,7 +159,10 @@ class Rebalance:
             self._answer(self._waiting.popleft()[1], _MOVED)
 
     def gone(self, ticket: object, now: float) -> None:
-        """Drop the waiting request of a closed connection. Its member expires unless it is heard from again."""
+        """Forget the unanswered request with this ``ticket``, because its connection has closed.
+
+        A queued LeaveGroup is still carried out. Otherwise the member stays in the group until its session expires.
+        """
         self._waiting = deque(
             pair for pair in self._waiting if pair[1] != ticket or isinstance(pair[0], Leave)
         )
@@ -248,8 +254,8 @@ class Rebalance:
 
             def taken(now: float) -> None:
                 self._put(old, member, now)
-                # Report the previous leader id, so that a restarted group leader does not compute a new
-                # assignment for a stable group.
+                # Report the leader's id from before the replacement. If the restarted member is the group leader,
+                # it then does not see itself as the leader, and computes no new assignment for the stable group.
                 self._answer(ticket, replace(self._joined(member), leader=leader, members=()))
 
             self._write(consumer_groups.replace_member(self.name, self.group.generation, old, member), taken)
@@ -373,8 +379,9 @@ class Rebalance:
         if refused is not None:
             return refused
         self._seats[beat.member].renew(now)
-        # During the join phase, members may still commit what they have consumed. The state machine rejects
-        # the commit once the next generation has begun.
+        # A heartbeat is refused while JOINING, which tells the member to rejoin. An offset commit is allowed then,
+        # so that members can commit what they have consumed, and is refused while SYNCING instead. The replicated
+        # state machine rejects a commit that is applied after the next generation has begun.
         refused_in = Phase.SYNCING if beat.commits else Phase.JOINING
         return _REBALANCING if self.phase == refused_in else Reply()
 

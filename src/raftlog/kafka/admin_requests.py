@@ -42,7 +42,7 @@ _OUTCOMES: Final = {
 
 
 def election_wait_s(broker: KafkaBroker) -> float:
-    """Return how long a request waits for a leader, which covers several elections but is below client timeouts."""
+    """Return how long a request waits for a leader: enough for several elections, but less than clients' timeouts."""
     config = broker.node.config
     return min(max(5.0, 10 * config.tick("election_ticks") * config.tick("tick_ms") / 1000), 20.0)
 
@@ -102,7 +102,10 @@ class AdminRequest:
         return _OUTCOMES.get(error) or AdminError(error if error in CODES else TIMED_OUT.name, error)
 
     async def settled(self, results: Mapping[T, AdminError]) -> Mapping[T, AdminError]:
-        """Wait until every shard has the changes, and return the results. On timeout, successes become TIMED_OUT."""
+        """Wait until every shard on this node has applied this request's changes, and return ``results``.
+
+        If the wait times out, each success in ``results`` is replaced with TIMED_OUT.
+        """
         if not self._has_changed:
             return results
         if await self.broker.node.catalog.settle(self.left_s):

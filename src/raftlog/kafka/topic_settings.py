@@ -85,8 +85,9 @@ def requested(
     if (changes.get(CLEANUP_POLICY) or 0) & POLICIES["compact"] and not version.allows(Version.COMPACTION):
         return {}, version.refusal(Version.COMPACTION)
     if changes and not version.allows(Version.DELETION):
-        # Members with the oldest version cannot store settings. Reject changes to configurable settings, and
-        # accept the other settings without storing them, because their values are already in effect.
+        # Some member may run the oldest version, which cannot store topic settings. So reject a change to a setting
+        # that affects the topic's behaviour. Accept any other setting without storing it, because the requested
+        # value is already in effect.
         return {}, version.refusal(Version.DELETION) if changes.keys() & SETTINGS.keys() else ""
     return changes, ""
 

@@ -31,9 +31,9 @@ FORMATS: Final = (1, 2)
 Versions that predate sharding reject a directory or a peer that has the second format.
 """
 _GUARDED: Final = "of a newer raftlog: upgrade this node"
-"""The format of a directory that versions before Version.GUARDED must not open.
+"""The value of ``format`` in store.json that keeps versions before Version.GUARDED from opening the directory.
 
-Those versions reject the value as an unknown format, and print it in their error message.
+Those versions reject it as an unknown format and print it in their error message, so it is worded as advice.
 """
 
 
@@ -174,7 +174,8 @@ def write_store(config: NodeConfig, store: UUID, *, new: bool, version: int = Ve
         "store": str(store),
         **format_fields(config),
         **({"format": _GUARDED} if version >= Version.GUARDED else {}),
-        # Once a node has run with [security], running it exposed without TLS requires allow_plaintext.
+        # Remember that the node has run with a [security] section. If that section is later removed, the node needs
+        # allow_plaintext to listen on the network without TLS.
         **({"secured": True} if config.security else {}),
         "new": new,
         "version": version,

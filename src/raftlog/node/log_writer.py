@@ -1,9 +1,9 @@
 """Writes batches to the WAL: in the event loop while the disk is fast, and in a writer thread while it is slow.
 
-A fast sync takes less time than two thread switches. A slow sync must not block heartbeats, or slow disks
-would depose one leader after another. After one slow sync, the following writes therefore go to the thread.
-Writes that create a segment go there too. Another thread deletes old segments, which can take a second on a
-busy disk.
+A fast sync takes less time than two thread switches, so it is done in the event loop. A slow sync there would block
+heartbeats, and slow disks would depose one leader after another. After one slow sync, the following writes
+therefore go to the thread. Writes that create a segment go there too. Another thread deletes old segments, because
+that can take a second on a busy disk.
 
 With several shards, one batch holds everything that they submit during one iteration of the event loop, or
 while the previous write is in progress.
@@ -30,7 +30,7 @@ Done = Callable[[Exception | None], None]
 
 _SLOW_S: Final = 0.02
 _LARGE_BYTES: Final = 256 << 10
-"""Larger batches always go to the thread, because no disk can be relied on to sync them quickly."""
+"""A batch larger than this is always written in the writer thread, because its sync may be slow on any disk."""
 _PROBATION: Final = 100
 """After a slow sync, this many consecutive fast syncs are needed before writes return to the event loop."""
 
@@ -39,8 +39,8 @@ class LogWriter:
     """Writes batches in order. A ``done(error)`` callback runs in the event loop, and never inside ``submit()``.
 
     Args:
-        before_batch: Called before a gathered batch is written, so that a leader's APPENDs are sent in
-            parallel with the write.
+        before_batch: Called just before the queued writes are written as one batch. It lets a leader send its
+            APPEND messages first, so that replication overlaps with the write.
     """
 
     def __init__(self, wal: Wal, before_batch: Callable[[], None]) -> None:
@@ -145,7 +145,7 @@ class LogWriter:
             done(self._failure)
 
     def close(self) -> None:
-        """Finish the write in progress and stop the threads. Gathered writes that have not started are discarded."""
+        """Finish the write in progress and stop the threads. Queued writes that have not started are discarded."""
         self._failure = self._failure or StorageError("the log is closed")
         self._queue.put(None)
         self._thread.join(timeout=10)

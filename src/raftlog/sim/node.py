@@ -1,4 +1,4 @@
-"""A simulated node, which drives the real Raft core as the real node does, on a disk that loses unsynced data."""
+"""A simulated node. It drives the real Raft core as a real node does, but on a disk that can lose unsynced data."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ class SimNode:
 
     @property
     def disk(self) -> SimDisk:
-        """The node's current disk, which a wipe replaces."""
+        """The node's current disk. The simulation replaces it with an empty one when it wipes the node."""
         return self.environment.disks[self.number]
 
     # --- starting and crashing ----------------------------------------------------------------------------
@@ -253,9 +253,10 @@ class SimNode:
         self._proposed = [mine for mine in self._proposed if self._still_waits(mine, entry)]
 
     def _effect(self, entry: Entry) -> bytes:
-        """Return an entry's contribution to the digest.
+        """Return the bytes that applying an entry adds to ``digest``, the hash that stands for the node's state.
 
-        This assumes the worst of an old version, which is that it skips the commands that it does not know.
+        A command that is too new for this node adds nothing. That models the worst case: an old version that
+        silently skips it.
         """
         if entry.kind != EntryKind.NORMAL or not entry.data:
             return entry.data
@@ -265,9 +266,10 @@ class SimNode:
         return b"" if is_skipped else entry.data
 
     def _still_waits(self, mine: Entry, applied: Entry) -> bool:
-        """Acknowledge the proposal ``mine`` if it has just been applied, and return whether it is still pending.
+        """Return whether ``mine``, an entry that this node proposed, is still pending now that ``applied`` is applied.
 
-        A forwarded proposal has no index to wait for, so it is dropped.
+        If they are the same entry, record it as acknowledged. A proposal that was forwarded to the leader has no
+        index to wait for, so it does not count as pending.
         """
         if mine is applied or (mine.index == applied.index and mine.term == applied.term and mine.index):
             if mine.data == applied.data:

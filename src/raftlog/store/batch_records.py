@@ -137,7 +137,10 @@ def headers_of(record: BatchRecord) -> Iterator[bytes]:
 
 
 def with_only(batch: bytes, kept: Sequence[BatchRecord]) -> bytes:
-    """Return a copy of the batch with only the ``kept`` records, which may be none. It spans the same offsets."""
+    """Return a copy of the batch that has only the records in ``kept``, but the same range of offsets.
+
+    ``kept`` may be empty.
+    """
     head, data = bytearray(batch[:HEAD_BYTES]), b"".join(record.data for record in kept)
     codec = head[_FLAGS_AT] & CODEC if kept else _NONE
     if codec == ZSTD:

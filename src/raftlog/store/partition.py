@@ -30,9 +30,15 @@ FILE_BYTES: Final = 32 << 20
 """The size at which a file is closed to new batches. It is the same on every node, so that the files match."""
 _READ_BYTES: Final = 64 << 10
 _WRITEBACK_BYTES: Final = 1 << 20
-"""The growth of a file after which its writeback to disk is started. Larger steps delay the WAL's syncs more."""
+"""Writeback to disk is started each time a file has grown by this many bytes.
+
+With a larger value, each writeback would delay the WAL's syncs for longer.
+"""
 _UNSAVED_BYTES: Final = 1 << 20
-"""The last file's index is saved again once it is this many bytes behind, which bounds what startup reads."""
+"""The index of a partition's last file is saved again once the file has grown by this many bytes.
+
+This limits how much data a restart must read to rebuild the rest of the index.
+"""
 _BUFFER_BYTES: Final = 256 << 10
 """Buffered batches are written when they reach this size, before a read, and on every tick."""
 
@@ -46,7 +52,8 @@ class Compacted(NamedTuple):
         at_ms: When compaction last caught up with the partition.
         tombstones_end: The offset before which tombstones are waiting to expire, or 0 if none are. The older
             records with their keys have already been removed.
-        tombstones_at_ms: When that wait began. The tombstones expire ``delete.retention.ms`` later.
+        tombstones_at_ms: When the tombstones before ``tombstones_end`` began to wait. They expire
+            ``delete.retention.ms`` later.
     """
 
     end: int = 0
@@ -206,14 +213,18 @@ class Partition:
             if not file.is_dated:
                 return file.base
             if file.newest >= oldest_ms:
-                # In a compacted file, the offset gap before a surviving record has not expired, because a
-                # consumer's position may be inside it. So go back one more index entry.
+                # Compaction leaves gaps in the offsets. The gap before a record that is kept must be kept too,
+                # because a consumer's position may be inside it. So, in a compacted file, go back one more index
+                # entry.
                 block = file.block_of(oldest_ms) - bool(file.generation)
                 return file.offsets[block] if block > 0 else file.base
         return self.end
 
     def start_by_size(self, kept_bytes: int) -> int:
-        """Return the start offset that keeps the fewest newest files whose total size is at least ``kept_bytes``."""
+        """Return the offset before which records can be deleted while at least ``kept_bytes`` remain.
+
+        Only whole files are deleted. If the partition is smaller than that, return the current start offset.
+        """
         size = len(self._buffer)
         for file in reversed(self._files):
             size += file.length
@@ -245,7 +256,7 @@ class Partition:
         return True
 
     def swap(self, generation: int, old: list[Piece]) -> list[Path]:
-        """Replace the ``old`` files with the staged file, and return the paths to delete.
+        """Replace the ``old`` files with the staged file, which compaction wrote. Return the paths to delete.
 
         If the files no longer match ``old`` or the staged file does not cover them, nothing changes and the
         result is empty.
@@ -262,7 +273,7 @@ class Partition:
         return self._let_go(replaced)
 
     def unstage(self) -> list[Path]:
-        """Abandon the staged file, and return the paths to delete."""
+        """Abandon the file that compaction is writing, if any, and return the paths to delete."""
         staged, self._staged = self._staged, []
         return self._let_go(staged)
 
@@ -311,7 +322,9 @@ class Partition:
         return _whole(data, first, max(bytes_max, head.size))
 
     def place_of(self, offset: int) -> BatchPlace:
-        """Return the location of the batch that contains ``offset``, or the position after the last batch for ``end``.
+        """Return the location of the batch that contains ``offset``.
+
+        If ``offset`` is the partition's end offset, return the position after the last batch.
 
         The partition must not be empty. Raises CorruptError. Reads about 8 KiB.
         """
@@ -365,8 +378,8 @@ class Partition:
     def restore(self, state: dict[str, Any]) -> None:
         """Restore the result of ``state()`` from a saved snapshot, truncating longer files and deleting unlisted ones.
 
-        Raises CorruptError if the data that it reads does not match the snapshot. O(indexes + bytes that they
-        do not cover).
+        Raises CorruptError if the data that it reads does not match the snapshot. It reads the saved indexes, and
+        the parts of the files that those indexes do not cover.
         """
         self.close()
         self.folder.mkdir(parents=True, exist_ok=True)

@@ -26,14 +26,14 @@ from raftlog.store.commands import CommandCode
 
 
 class Version(IntEnum):
-    """The command versions. A program that supports a version also supports all earlier versions."""
+    """The versions of the set of commands in the log. A raftlog that supports one also supports all earlier ones."""
 
     FIRST = 1
     DELETION = 2
     COMPACTION = 3
     TRANSACTIONS = 4
     GUARDED = 5
-    """The first version that follows this module's rules. Earlier versions skip unknown commands."""
+    """The first version in which a node stops at a command that it does not know. Earlier versions skip it."""
     RUNS = 6
     FIRST_BATCHES = 7
 
@@ -61,7 +61,10 @@ FLAGS: Final = {
     "compacts": Version.COMPACTION,
     "transacts": Version.TRANSACTIONS,
 }
-"""The HELLO fields that versions before GUARDED send and check instead of a version number."""
+"""The flags in a peer's HELLO frame, each with the version that it implies.
+
+Versions before GUARDED send and check these flags instead of a version number.
+"""
 
 
 def version_in(hello: Mapping[str, Any]) -> int:
@@ -90,8 +93,9 @@ class ClusterVersion:
 
     Args:
         node: This node's id.
-        needed: The version that this node's log is recorded as requiring.
-        record: Durably records a higher version, and disconnects the peers that ``admits()`` now rejects.
+        needed: The lowest version that can read this node's log, as recorded on disk.
+        record: Called with the new value when ``needed`` rises. It must store that value durably, and disconnect
+            the peers that are now too old.
         own: The version that this program supports.
     """
 
@@ -140,9 +144,10 @@ class ClusterVersion:
             self.note(min(self.own, max(versions, default=0)), "the log")
 
     def note(self, version: int, what: str) -> None:
-        """Record that something about to be stored requires ``version``.
+        """Record that the data about to be stored requires ``version``. ``what`` names that data in an error.
 
-        Raises VersionError if this program does not support it, and whatever ``record`` raises.
+        Raises VersionError if this program does not support the version. Errors from the ``record`` callback
+        propagate.
         """
         if version > self.own:
             raise too_old(what, version, self.own)

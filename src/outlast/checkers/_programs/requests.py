@@ -1,4 +1,8 @@
-"""Chooses whether a checker sees the operations that a program reported or its commits on the servers."""
+"""Chooses which operations of a user's program a checker examines.
+
+These are the operations that the program reported. If it reported none, they are its commits, as observed on the
+database servers.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,10 @@ from outlast.history.history import History
 
 
 def record_of(history: History, workload: str) -> ProgramRecord:
-    """Return a program's record. It is empty for runs from releases that measured nothing on the servers."""
+    """Return what the history records about the user's program that ran as this workload.
+
+    The record is empty for a run stored by an older Outlast release, which measured nothing on the servers.
+    """
     return next(
         (program for program in history.programs if program.workload == workload), ProgramRecord(workload)
     )
@@ -20,7 +27,10 @@ def record_of(history: History, workload: str) -> ProgramRecord:
 
 @dataclass(frozen=True, slots=True)
 class OnProgram:
-    """Runs a ``REQUESTS`` checker on the operations that a program reported, or else on its commits."""
+    """Runs a checker on the operations that a user's program reported or, if there are none, on its commits.
+
+    The checker must have been created for the workload name ``REQUESTS``, as ``OnRequests`` requires.
+    """
 
     checker: Checker
     workload: str
@@ -33,8 +43,8 @@ class OnProgram:
     def check(self, history: History, deadline: int) -> Finding:
         """Return the inner checker's finding.
 
-        The servers do not show failed operations, so a check that counts them is ``unknown`` unless the
-        program reported its operations.
+        If the program reported no operations, only its commits on the servers are known, and not its failures. A
+        check that counts failed operations then gives ``unknown``.
         """
         function = self.workload
         if not history.ops.f_is(function).any():

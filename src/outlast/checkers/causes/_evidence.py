@@ -1,4 +1,4 @@
-"""The evidence in a cause: quoted log lines, and why each standby was not promoted."""
+"""Evidence for the diagnosed cause of a failed check: log lines, and why each standby was not promoted."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class QuotedLine:
-    """A log line that is quoted in a cause.
+    """A log line that a report quotes as evidence for the cause of a failed check.
 
     Attributes:
         at_s: When the line was logged, in seconds since the workload started.
@@ -33,7 +33,7 @@ class StandbyReason:
     Attributes:
         rule: The ID of the reason, or ``unknown``.
         sentence: The reason in one sentence that names the standby.
-        lines: The log lines that show it.
+        lines: The log lines that are the evidence for this reason.
     """
 
     node: str

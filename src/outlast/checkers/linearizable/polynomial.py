@@ -22,7 +22,10 @@ TESTS: Final[dict[str, Callable[[Model, Ops], Decision]]] = {
     "stack": lifo,
     "set": chain,
 }
-"""The polynomial-time test for each model. Objects that a test cannot decide are left to the general search."""
+"""The polynomial-time linearizability test for each model, by name.
+
+If a test cannot decide whether an object's history is linearizable, the general, exponential search decides.
+"""
 
 
 def decide(model: Model, ops: Ops) -> Decision | None:

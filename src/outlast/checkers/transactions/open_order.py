@@ -1,4 +1,6 @@
-"""The partial version order that a history reveals, in one form for both registers and lists.
+"""What a history reveals about the order of the writes to each key (the version order).
+
+The same representation is used for register and list histories.
 
 Register histories reveal little of their version order. List histories reveal all of it, except the relative
 order of the appends that were never read.
@@ -23,13 +25,13 @@ from outlast.history.txn import Txns
 
 @dataclass(frozen=True, slots=True)
 class OpenOrder:
-    """What is known about the versions of all keys.
+    """What a history reveals about the order of the writes to each key, and about which write each read saw.
 
     Attributes:
-        reads: The (transaction, key, writer of the version seen or INITIAL) of the reads in acknowledged
-            transactions.
-        updates: The same triples for the reads that are followed by a write of the key, with one read per
-            transaction and key.
+        reads: A (reader, key, writer) triple for each read in an acknowledged transaction. The writer is the
+            transaction whose value was read, or INITIAL if the read saw the key's initial state.
+        updates: A (reader, key, writer) triple for each read after which the reader itself wrote the key. There is
+            at most one for each transaction and key.
         writers: For each key, the transactions that may have written it.
         chain: The known (earlier, later) pairs of transactions, in which the later read or overwrote the
             earlier's write.
@@ -49,7 +51,8 @@ class OpenOrder:
         """Build the partial order of a register history. O(reads).
 
         Args:
-            nil_from: The writer to assume for each entry of ``history.nil_reads``.
+            nil_from: For each read in ``history.nil_reads``, the transaction whose write of nil it is assumed to
+                have seen, or INITIAL for the key's initial state.
         """
         acked = history.txns.outcome == int(Outcome.OK)
         reads = [
@@ -81,7 +84,7 @@ class OpenOrder:
 
     @classmethod
     def of_lists(cls, history: AppendHistory) -> OpenOrder:
-        """Build the partial order of a list-append history. O(m)."""
+        """Build the partial order of a list-append history, in time linear in its reads and appends."""
         txns, versions, writer_txn = history.txns, history.versions, history.writer_txn
         acked = txns.outcome == int(Outcome.OK)
         reads: set[tuple[int, int, int]] = set()
@@ -90,9 +93,8 @@ class OpenOrder:
             if version == ELSEWHERE or not acked[txn]:
                 continue
             key = int(txns.key[mop])
-            while (
-                version >= 0 and writer_txn[version] == txn
-            ):  # Skip the transaction's own appends, to find the version that they follow.
+            # Skip the transaction's own appends, to find the version that they follow.
+            while version >= 0 and writer_txn[version] == txn:
                 version = version - 1 if version > versions.start[key] else INITIAL_VERSION
             writer = INITIAL if version == INITIAL_VERSION else int(writer_txn[version])
             if writer != NOBODY or version == INITIAL_VERSION:
@@ -113,8 +115,8 @@ class OpenOrder:
                     chain[last[key], txn] = None
                 writers[key][txn] = None
         seen = set(writer_txn[writer_txn != NOBODY].tolist())
-        # PRAM allows reads that are not a prefix of the version order, so the writers that they saw also took
-        # effect.
+        # Under PRAM consistency, a read may return a list that is not a prefix of the key's version order. The
+        # transactions that appended the elements of such a list also took effect.
         for mop in versions.reads[~versions.is_prefix].tolist():
             if acked[history.txn_of_mop[mop]]:
                 elements = txns.list_of(mop)

@@ -1,12 +1,13 @@
 """Checks whether any valid version order exists, for a history in which no other violation was found.
 
-Register histories reveal little of their version order. List histories reveal all of it, except the relative
-order of the appends that were never read. That order matters only for cursor stability and for snapshot
-isolation, under which two transactions that write the same key must not overlap.
+The version order is the order in which the writes to each key took effect. Register histories reveal little of it.
+List histories reveal all of it, except the relative order of the appends that were never read. The order of those
+appends matters only for cursor stability and for snapshot isolation, under which two transactions that write the
+same key must not overlap.
 
 The transactions are split into groups that share keys. Small groups are searched exhaustively
-(version_search.py), and the rest by repairing a guess (guessed_order.py). The cost is O(m log m) if the
-timing nearly determines the order, and exponential in the worst case.
+(version_search.py), and the rest by repairing a guess (guessed_order.py). For m reads and writes, the cost is
+O(m log m) if the timing nearly determines the order, and exponential in the worst case.
 """
 
 from __future__ import annotations
@@ -81,9 +82,10 @@ def search_order(finding: Finding, history: OpenOrder, consistency: str, deadlin
     components, left = _components(history, sessions=variant == "-process")
     until = min(deadline, now_ns() + int(SEARCH_S * NS_PER_S))
     for component in components:
-        # Try a serial order in real time first. It leaves few choices, and satisfies every level. Cursor
-        # stability uses its own real-time variant, because it lets a transaction read two versions of a key,
-        # which no serial order allows.
+        # First look for a serial order that respects real time. That search has few choices to try, and such an
+        # order satisfies every isolation level. For cursor stability, look for an order that is only cursor-stable
+        # and respects real time. That level lets a transaction read two versions of a key, which no serial order
+        # allows.
         strongest = "no-cursor-order" if base == "no-cursor-order" else "no-serial-order"
         answer = _search(history, component, f"{strongest}-realtime").run(until)
         if answer is False and anomaly != "no-serial-order-realtime":
@@ -129,7 +131,7 @@ def _failed(
     consistency: str,
     deadline: int,
 ) -> Finding:
-    """Return the failed finding for transactions that have no valid order at the anomaly's level."""
+    """Return a failing result for a group of transactions that cannot be ordered as the isolation level requires."""
     base, variant = split_variant(anomaly)
     conflict = None
     for weaker in VARIANTS[: VARIANTS.index(variant) + 1]:  # Report the weakest variant that still fails.
@@ -187,8 +189,9 @@ def _search(history: OpenOrder, component: _Component, anomaly: str) -> VersionS
 def _after(txns: Txns, members: list[int], variant: str) -> list[int]:
     """Return, for each transaction, the bit mask of the transactions that certainly came after it.
 
-    These are the later transactions of the same client. For ``-realtime``, they also include all transactions
-    that were invoked after the transaction was acknowledged.
+    These are the later transactions of the same client. If ``variant`` is ``-realtime``, they also include all
+    transactions that were invoked after the transaction was acknowledged. The mask is 0 for a transaction that was
+    not acknowledged, and all masks are 0 if ``variant`` is "".
     """
     if not variant:
         return [0] * len(members)
@@ -252,7 +255,7 @@ def _components(history: OpenOrder, *, sessions: bool) -> tuple[list[_Component]
 
 
 def _built(history: OpenOrder, component_of: dict[int, int]) -> dict[int, _Component]:
-    """Build the groups, and return them by number. O(m).
+    """Build a ``_Component`` for each group of transactions, and return them by group number. Takes linear time.
 
     Args:
         component_of: The group number of each transaction. Transactions that it does not list are omitted.

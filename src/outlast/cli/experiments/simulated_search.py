@@ -80,7 +80,10 @@ async def search_simulation(options: SearchOptions, runs: int | None) -> int:
 
 
 def replay(options: SearchOptions, what: str) -> int:
-    """Simulate the scenario of a seed, or a drill, and print its trace with the manager's log."""
+    """Simulate one run, and print its events together with the cluster manager's log.
+
+    ``what`` is either a number, which is the seed of a random fault scenario, or a drill.
+    """
     drill: DrillSpec | None = None
     if what.isdecimal():
         spec, seed = _cluster(options), int(what)

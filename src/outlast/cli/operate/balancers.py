@@ -1,8 +1,8 @@
 """The ``pgbalancer-cluster`` program, which manages clusters with balancers from one JSON file.
 
-It offers the commands of pgbalancer's own tool as a thin layer over the labs that ``outlast`` uses. Each
-balancer has one lab, which is named after the cluster. The commands can also be written as options
-(``--init``). Without ``--config``, the file from the previous call is used.
+It offers the commands of pgbalancer's own tool as a thin layer over the labs that ``outlast`` uses. Each load
+balancer and its servers run in one lab, which is named after the cluster. The commands can also be written as
+options (``--init``). Without ``--config``, the file from the previous call is used.
 """
 
 from __future__ import annotations
@@ -151,7 +151,11 @@ async def balancers(
 
 
 def _neighbours(spec: ClusterSpec, specs: Sequence[ClusterSpec]) -> list[ClusterSpec]:
-    """Return the other balancers' clusters, both as the file describes them and with any replicas added since."""
+    """Return the specs of the other balancers' clusters.
+
+    A cluster that has a lab appears twice: as the file describes it, and as its lab stores it, which includes any
+    replicas that were added later.
+    """
     others = [other for other in specs if other.name != spec.name]
     stored = [lookup.lab_folder(other.name) / lookup.SPEC_NAME for other in others]
     return [*others, *(read_stored_cluster(path) for path in stored if path.exists())]

@@ -35,7 +35,7 @@ def placeholder_in(value: object) -> str | None:
 
 
 def placeholder_on_line(text: str, line: int, *, quoted: bool = True) -> str | None:
-    """Return the first placeholder on a line that failed to parse, or None.
+    """Return the first template placeholder on a line, or None. This is used to explain why a line failed to parse.
 
     Args:
         line: The 1-based line number.
@@ -61,7 +61,8 @@ def first_statement(text: str) -> tuple[str, int] | None:
 def unfilled(placeholder: str, *, file: str, line: int | None, key: str | None = None) -> ConfigError:
     """Return the error for an unrendered placeholder.
 
-    Only a plain variable is shown in full, because an expression may contain a default password.
+    The message shows the placeholder in full only if it is a plain variable. An expression is abbreviated, because
+    it may contain a default password.
     """
     is_plain = re.fullmatch(r"[{<%=+ -]+[\w.$ ]{1,60}[}>% -]+", placeholder)
     shown = placeholder if is_plain else f"{placeholder[:2]} … {placeholder[-2:]}"

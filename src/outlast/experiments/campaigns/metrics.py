@@ -25,7 +25,10 @@ class CampaignMetrics(Collector):
     store: CampaignStore | None = None
 
     def collect(self) -> list[Metric]:
-        """Return each cell's run counts, the confidence interval of its failure rate, and its downtime."""
+        """Return the metrics for each combination of settings (a "cell") that the campaign tests.
+
+        They are the run counts, the confidence interval of the failure rate, and the downtime.
+        """
         if self.store is None:
             return []
         keys = ["drill", "settings"]

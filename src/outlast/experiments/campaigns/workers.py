@@ -28,7 +28,10 @@ _EXIT: Final = b'{"exit": '
 
 
 def runs_per_core(drills: Sequence[DrillSpec]) -> int:
-    """Return the initial number of runs per core: two if the drills are mostly idle, or else one."""
+    """Return how many runs a campaign at first executes in parallel on each core.
+
+    This is two if every workload has a low rate limit and no drill uses fast-forward. Otherwise it is one.
+    """
     rates = [workload.rate_per_s for drill in drills for workload in drill.workloads()]
     is_light = all(rate is not None and rate <= LIGHT_RATE_PER_S for rate in rates)
     return 2 if is_light and not any(drill.fast_forward for drill in drills) else 1
@@ -41,8 +44,8 @@ class _WorkerProcess:
         folder: The directory in which the worker stores runs. The worker's lab cannot write anywhere else.
 
     Attributes:
-        drill: The command-line arguments, without the seed, of the run whose lab the worker has kept. None if it
-            has no lab.
+        drill: The command-line arguments of the worker's latest run, up to ``--seed``. They identify the lab that
+            the worker keeps for reuse. None if it keeps no lab.
     """
 
     def __init__(self, process: asyncio.subprocess.Process, folder: Path, errors: IO[bytes]) -> None:
@@ -61,7 +64,7 @@ class _WorkerProcess:
         return cls(process, folder, errors)
 
     async def run(self, words: Sequence[str], *, reuse: bool) -> RunEnd:
-        """Execute one run, and move its store to a separate directory."""
+        """Execute one run, and move its stored results out of the worker's directory into a new one."""
         process, printed, line = self._process, b"", b""
         assert process.stdin is not None and process.stdout is not None
         process.stdin.write(json.dumps({"words": words, "reuse": reuse}).encode() + b"\n")
@@ -100,7 +103,7 @@ class WorkerExecutor(LocalExecutor):
         self._stopping: set[asyncio.Task[None]] = set()
 
     async def run_reusing_lab(self, words: Sequence[str]) -> RunEnd:
-        """Like ``run``, on the lab of an earlier run that passed if there is one."""
+        """Like ``run``, but reuse the lab of an earlier, passing run of the same drill if one is available."""
         return await self._adapting(self._run_on_worker(words, reuse=True))
 
     async def close(self) -> None:

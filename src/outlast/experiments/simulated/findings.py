@@ -1,4 +1,4 @@
-"""Derives the findings of a simulated run, and builds the drill that checks for them on a real cluster."""
+"""Detects problems, such as data loss, in a simulated run, and builds the drill that checks them on a real cluster."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ from outlast.run.stated_limits import judgeable
 from outlast.systems.simulation import SimulatedRun
 
 MARGIN_S: Final = 2.0
-"""How far a simulated outage must exceed its limit to count. The model is not more accurate than this."""
+"""A simulated outage counts as too long only if it exceeds its limit by more than this many seconds.
+
+The margin allows for the simulation's inaccuracy.
+"""
 TAIL_S: Final = 8.0
 """How long the workload may continue after the allowed outage, so that a longer outage can be measured."""
 _ANY_COUNT: Final = 1_000_000
@@ -36,7 +39,10 @@ Window = tuple[float, float]
 
 @dataclass(frozen=True, slots=True, order=True)
 class ScenarioShape:
-    """A scenario without its timing: the kind of finding, and each step's fault and target role, in order."""
+    """Identifies failing fault scenarios that differ only in their timing.
+
+    It holds the kind of problem that was found and, for each step in order, the fault and the role of its target.
+    """
 
     kind: FindingKind
     steps: tuple[str, ...]
@@ -52,7 +58,10 @@ class ScenarioShape:
 
 
 def findings(space: ScenarioSpace, scenario: RandomScenario, run: SimulatedRun) -> tuple[FindingKind, ...]:
-    """Return the kinds of failure in a run, the most severe first, or () if a real run would be invalid."""
+    """Return the kinds of failure in a simulated run, the most severe first.
+
+    Return () if one of the faults had no effect, because a real run would then be invalid.
+    """
     if run.ineffective:
         return ()
     windows = _excused_windows(space, scenario)
@@ -72,7 +81,7 @@ def findings(space: ScenarioSpace, scenario: RandomScenario, run: SimulatedRun) 
 
 
 def scenario_drill(space: ScenarioSpace, scenario: RandomScenario) -> DrillSpec:
-    """Return a scenario as a drill that fails on any finding."""
+    """Convert a fault scenario to a drill that fails on any kind of problem."""
     windows = _excused_windows(space, scenario)
     last_s = max(*(end for _, end in windows), *(step.end_s for step in scenario.steps))
     clients = ClientsSpec(follow=2, pinned=scenario.pinned)
@@ -90,7 +99,7 @@ def scenario_drill(space: ScenarioSpace, scenario: RandomScenario) -> DrillSpec:
 
 
 def suspect_drill(space: ScenarioSpace, kind: FindingKind, scenario: RandomScenario) -> DrillSpec:
-    """Return a scenario as a drill that fails only on this kind of finding. The other limits are disabled."""
+    """Convert a fault scenario to a drill that looks for one ``kind`` of problem. The other limits are disabled."""
     drill = scenario_drill(space, scenario)
     any_time_s = drill.duration_s + drill.recovery_s
     is_outage = kind in (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY)
@@ -112,9 +121,9 @@ def suspect_drill(space: ScenarioSpace, kind: FindingKind, scenario: RandomScena
 def _excused_windows(space: ScenarioSpace, scenario: RandomScenario) -> list[Window]:
     """Return the periods in which an outage is acceptable, merged and in order.
 
-    Each step may cost one failover, and so may a heal that interrupts that failover. If the DCS has no
-    majority, or two hosts are faulty at once, the cluster need not recover until one failover time after that
-    condition ends.
+    Each fault may cause an outage of one failover time. If the fault is healed before that time is over, another
+    failover time is allowed from the heal. If the DCS has no majority, or two hosts are faulty at once, the cluster
+    need not recover until one failover time after that condition ends.
     """
     failover_s, windows = space.failover_s, []
     for step in scenario.steps:
@@ -126,7 +135,7 @@ def _excused_windows(space: ScenarioSpace, scenario: RandomScenario) -> list[Win
     for first, second in combinations([step for step in scenario.steps if step.lasts_s], 2):
         is_one_host = first.on == second.on or space.role(first) == space.role(second) == PRIMARY
         if not is_one_host and second.at_s < first.end_s + RESTART_S:
-            # The host that returns first may be too far behind to take over.
+            # Wait for both faults to end: the host that returns first may be too far behind to take over.
             windows.append((second.at_s, max(first.end_s, second.end_s) + failover_s))
     return _merged(windows)
 

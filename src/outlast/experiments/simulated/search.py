@@ -1,8 +1,11 @@
 """Runs random scenarios on a simulated cluster in worker processes, and groups the findings (see ``Suspect``).
 
-The search first simulates batches of consecutive seeds, and then minimises a few scenarios of each suspect. A
-scenario and its findings depend only on its seed, and each ``ScenarioShape`` is represented by its lowest seed. A
-search of a fixed number of scenarios therefore gives the same suspects however the seeds are divided among workers.
+A scenario is a random sequence of faults. The search first simulates batches of consecutive seeds. It then groups
+similar failures into "suspects", and minimises a few scenarios of each suspect.
+
+A scenario and its result depend only on its seed. Among failing scenarios that differ only in timing, the one with
+the lowest seed is kept. A search of a fixed number of scenarios therefore gives the same suspects however the seeds
+are divided among workers.
 """
 
 from __future__ import annotations
@@ -37,18 +40,19 @@ from outlast.history.assessment import FindingKind
 from outlast.systems.simulation import SimulatedRun, SimulationError
 
 BATCH_SIZES: Final = (100, 500)
-"""The number of scenarios in a worker's first batch, and in its largest.
+"""The number of scenarios in a worker's first batch, and the maximum to which its later batches grow.
 
 Small batches are wasteful because each one starts a process. Large ones lose more work on Ctrl-C.
 """
 EXPLORING_SHARE: Final = 0.8
-"""The fraction of the time budget for exploring. The rest is for minimising the findings."""
+"""The fraction of the time budget for simulating random scenarios. The rest is for minimising those that fail."""
 START_S: Final = 2.0
 """The time that a worker takes to start. It is subtracted from the remaining budget."""
 POLISH_RUNS: Final = (16, 120)
-"""The minimum and the maximum number of runs for minimising one shape.
+"""The minimum and the maximum number of simulated runs that may be spent on minimising one failing scenario.
 
-Within these bounds, the shapes share a budget of one run for every four scenarios that were explored.
+The total budget is one run for every four random scenarios that were simulated. It is divided equally among the
+scenarios to minimise, and each share is then clamped to these bounds.
 """
 POLISH_BATCH_RUNS: Final = 500
 
@@ -62,7 +66,10 @@ class BatchExecutor(LocalExecutor):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SearchLimits:
-    """The limits of a search. It ends at the first one reached or, without ``keep_going``, at a simulation error."""
+    """When a search ends: after ``scenarios`` scenarios or after ``seconds``, whichever comes first.
+
+    If ``keep_going`` is false, it also ends at the first error in the simulation itself.
+    """
 
     scenarios: int | None = None
     seconds: float | None = None
@@ -74,10 +81,10 @@ class Suspect:
     """One way in which the simulated cluster fails. Only a real run of its drill can confirm it.
 
     Attributes:
-        shape: The steps of ``drill``, each with the role that its target has at the start.
-        seed: The seed with which simulating ``drill`` gives ``run``.
+        shape: A description of each step of ``drill``: its fault, and the initial role of the node that it targets.
+        seed: The random seed that reproduces ``run`` when ``drill`` is simulated.
         times: How many scenarios had this finding, with the same faults or with equivalent ones.
-        shown: How many of the ``tried`` seeds reproduced the finding.
+        shown: How many of the simulations that ``tried`` counts reproduced the failure.
         tried: The number of other seeds with which the drill was simulated, or 0 if no time was left.
     """
 
@@ -93,7 +100,11 @@ class Suspect:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SimulatedSearchResult:
-    """What a search found. ``suspects`` has the most severe first; ``version`` is "" if no batch has ended."""
+    """What a search of a simulated cluster found.
+
+    ``suspects`` lists the failures, the most severe first. ``version`` identifies the simulated software, and is ""
+    if no batch of scenarios has finished.
+    """
 
     scenarios: int
     seconds: float
@@ -176,8 +187,8 @@ class SimulatedSearch:
 
     async def _polish(self, until_s: float) -> None:
         groups, places = self._groups(), self._executor.places
-        # Put every group's best shape before any second-best shape, so that only runners-up are skipped if time is
-        # short.
+        # Each group of similar failures has a few candidate scenarios to minimise, best first. List every group's
+        # best candidate before any second-best one, so that the lesser candidates are skipped if time is short.
         tallies = [
             tally for n in range(CANDIDATES_MAX) for group in groups for tally in group.shapes[n : n + 1]
         ]
@@ -186,7 +197,7 @@ class SimulatedSearch:
         scenarios = sum(batch.scenarios for batch in self._counted())
         runs = max(POLISH_RUNS[0], min(POLISH_RUNS[1], scenarios // (4 * len(tallies))))
         count = min(len(tallies), max(places, math.ceil(len(tallies) * runs / POLISH_BATCH_RUNS)))
-        # Deal the shapes out in turn, so that each batch starts with its most important shape.
+        # Distribute the candidates round-robin, so that each batch starts with one of the most important ones.
         parts = (tallies[start::count] for start in range(count))
         self._say(f"shrinking {len(groups)} suspects")
 
@@ -239,7 +250,10 @@ class SimulatedSearch:
         return grouped(self._space, map(self._best, tallies))
 
     def _best(self, tally: ShapeTally) -> ShapeTally:
-        """Return a tally with its minimised finding, if there is one. That finding may have a different shape."""
+        """Return the tally with its example scenario replaced by the minimised one, if it has been minimised.
+
+        Minimising can change the scenario's steps, so the tally's ``shape`` is computed again.
+        """
         if (finding := self._polished.get(tally.shape)) is None:
             return tally
         return ShapeTally(ScenarioShape.of(self._space, finding.kind, finding.scenario), finding, tally.times)

@@ -51,7 +51,10 @@ _Preset = Annotated[Name, AfterValidator(_one_of(PRESETS, "preset"))]
 
 @dataclass(frozen=True, kw_only=True, config=STRICT)
 class ExpectedEntry:
-    """The keys of a case's ``expected``. See ``Expected``."""
+    """The ``expected`` section of a test case in a suite file: the failure that its drill should find.
+
+    ``outlast.systems.weaknesses.Expected`` explains the keys.
+    """
 
     why: Line
     checks: tuple[Line, ...] = ()
@@ -68,7 +71,7 @@ class ExpectedEntry:
 
 @dataclass(frozen=True, kw_only=True, config=STRICT)
 class CaseEntry:
-    """The keys of a case. See ``Case``."""
+    """One entry of ``cases`` in a suite file: a test that runs a drill with its own settings."""
 
     name: Name
     title: Line
@@ -80,7 +83,7 @@ class CaseEntry:
 
 @dataclass(frozen=True, kw_only=True, config=STRICT)
 class SuiteFile:
-    """The keys of a suite. See ``Suite``."""
+    """The top-level keys of a suite's YAML file. It is loaded into a ``Suite`` (see definition.py)."""
 
     title: Line = ""
     system: _Preset | None = None

@@ -33,8 +33,8 @@ class NetCorrupt(LinkFault):
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
         """Check that the receiver counts checksum errors, and that the expected share of datagrams is missing.
 
-        The share is computed from the missing datagrams, because a bit flipped in the UDP header can get a
-        datagram dropped without being counted as a checksum error.
+        The share of corrupted datagrams is measured by how many are missing, because the count of checksum errors
+        can be too low. A datagram with a flipped bit in its UDP header may be dropped without being counted.
         """
         asked = rule.conditions.corrupt_percent
         measured = await cluster.lab.net.probe(

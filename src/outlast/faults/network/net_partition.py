@@ -116,7 +116,7 @@ class NetPartition(NetFault):
     def rules(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> list[Rule]:
-        """Return the partition's rules, one for each blocked direction between two groups."""
+        """Return the packet-dropping rules that create the partition. Each rule blocks one direction."""
         kind, clients, peers = str(params["kind"]), str(params["clients"]), str(params["peers"])
         if peers == "all":
             return partition(Hosts.of(cluster), targets, kind, clients, rng)

@@ -1,4 +1,6 @@
-"""Pairs event columns into operations. This is the vectorised equivalent of ``EventPairer``.
+"""Pairs a history's invocation and completion events into operations, using numpy arrays.
+
+This is the vectorised equivalent of ``EventPairer``.
 
 A stable sort by process finds the previous event of each event's process. A completion is paired with that
 previous event if the previous event is an invocation. The cost is O(n log n) for n events.
@@ -22,7 +24,10 @@ from outlast.history.op import I16, I32, I64, NEVER, NONE, Ops, Outcome
 
 _INVOKE: Final = -1
 _NO_CLIENT: Final = -2
-"""The event kinds for an invocation (``_INVOKE``) and a non-client event. A completion's kind is its ``Outcome``."""
+"""The code in ``_EventPairs.kind`` for an event that is not from a client.
+
+An invocation has the code ``_INVOKE``, and a completion has the value of its ``Outcome``.
+"""
 
 
 def paired(columns: EventColumns) -> Ops:
@@ -69,7 +74,8 @@ def paired(columns: EventColumns) -> Ops:
 class _EventPairs:
     """Matches each completion with its invocation.
 
-    Internally, a process is represented by its integer, or by NONE plus an index into ``names``.
+    Internally, every process is an integer. A process that the history identifies by a number keeps that number.
+    Any other process gets the sum of the constant NONE and its index in ``names``.
 
     Attributes:
         kind: For each event, its ``Outcome``, ``_INVOKE`` or ``_NO_CLIENT``.
@@ -170,7 +176,7 @@ class _EventPairs:
         return codes.astype(np.int16), tuple(self.functions[code] for code in order)
 
     def clock(self) -> I64:
-        """Make the times of the kept events strictly increasing, in place, and return them."""
+        """Adjust ``time`` in place so that it strictly increases over the events of operations, and return it."""
         clock, count = self.time, np.cumsum(self.kept)
         clock[~self.kept | (clock < 0)] = 0
         clock -= count
@@ -199,7 +205,10 @@ class _EventPairs:
 
 
 def _bounded(number: Any) -> int:
-    """Return a time or a process unchanged. Raises GeneralReaderNeededError if it does not fit a column."""
+    """Return a timestamp or a process number unchanged, if it is an integer that is small enough for an array.
+
+    Otherwise raise GeneralReaderNeededError, which makes the caller fall back to the slower reader.
+    """
     if type(number) is not int or abs(number) > general.TIME_NS_MAX:
         raise GeneralReaderNeededError
     return number
@@ -216,7 +225,7 @@ def _by_first_use(codes: I64 | I32) -> tuple[I64, list[int]]:
 
 
 def _used(columns: EventColumns, events: I64) -> list[int]:
-    """Return the distinct shape numbers (event templates) of the given events."""
+    """Return the indexes in ``columns.shapes`` of the templates that the given events use, without duplicates."""
     shapes: list[int] = np.flatnonzero(np.bincount(columns.shape[events])).tolist()
     return shapes
 
@@ -248,7 +257,10 @@ def _values(
 
 
 def _keys(columns: EventColumns, events: I64, keys: dict[int, Any]) -> tuple[I64, tuple[str, ...] | None]:
-    """Return the column of keys and their names, given the key of each event template (shape)."""
+    """Return each event's key as an integer, and the keys' names if some keys are not integers.
+
+    ``keys`` gives the key for each event template, by the template's index in ``columns.shapes``.
+    """
     numbers = [NONE] * len(columns.shapes)
     others = {}
     for shape, key in keys.items():

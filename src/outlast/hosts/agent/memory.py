@@ -63,7 +63,9 @@ V2: Final = Interface(2, "memory.max", "memory.swap.max", "memory.events")
 
 
 def parent_for(pid: int | str) -> tuple[Path, Interface] | None:
-    """Return the parent for a process's memory-limited cgroup, and the file names of that cgroup version.
+    """Return the cgroup under which to create a memory-limited cgroup for a process.
+
+    The result also has the controller's file names, which differ between cgroup v1 and v2.
 
     Returns None if no cgroup with a memory controller is available.
     """
@@ -115,7 +117,7 @@ class Limited:
         processes to the same group, and sets its limit again. Raises HostError.
 
         Args:
-            pids: Process ids on the machine, not in the host's pid namespace.
+            pids: Process ids as seen from outside the lab, not from inside the lab host's pid namespace.
         """
         group, _back, interface = self._read() or self._chosen(pids)
         try:
@@ -223,7 +225,9 @@ class HostMemory:
 
 
 def _on_machine(namespace: str, pids: Iterable[int]) -> list[int]:
-    """Translate pids in a pid namespace (``pid:[…]``) to pids on the machine, skipping processes that have exited.
+    """Translate pids inside a pid namespace (``pid:[…]``) to the pids that this process sees in /proc.
+
+    Processes that have exited are skipped.
 
     The cost is linear in the number of processes on the machine.
     """

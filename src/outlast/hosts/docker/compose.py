@@ -124,7 +124,7 @@ def record_start(lab_folder: Path, project: str, before: list[str]) -> None:
 
 
 async def undo_start(lab_folder: Path) -> tuple[list[str], list[str]]:
-    """Remove the resources that a lab's project has gained since ``record_start``.
+    """Remove the containers, networks and volumes that a lab's Compose project has gained since ``record_start``.
 
     Returns two lists: the resources that it tried to remove, and the resources that still exist afterwards.
     """

@@ -69,7 +69,8 @@ class NetnsLab(AgentLab[NetnsHost]):
             disks_for: The hosts that get their own disk.
             clocks_for: The hosts that get their own wall clock.
             shared: Subdirectories of the lab's directory that every host may write to.
-            also_visible: Extra directories that stay visible even under a private mount such as /tmp.
+            also_visible: More directories of this machine that must be visible inside the lab, even if they are
+                below a directory that the lab covers with its own mount, such as /tmp.
             volumes: Shared directories that each get their own disk.
 
         Raises:
@@ -126,7 +127,7 @@ class NetnsLab(AgentLab[NetnsHost]):
 
     @property
     def is_orphan(self) -> bool:
-        """Whether the lab has stopped without being released, as happens when the process that created it dies."""
+        """Whether the lab has stopped although ``release`` was never called, as when its creating process dies."""
         return not self.is_released and (self.folder / PID_NAME).exists() and not self.is_running
 
     @property
@@ -149,7 +150,7 @@ class NetnsLab(AgentLab[NetnsHost]):
         await asyncio.to_thread(remove_tree, self.folder)
 
     async def leftovers(self) -> list[str]:
-        """Return an empty list: a namespace lab has no resources other than its processes and its directory."""
+        """Return an empty list: this runtime creates no containers or networks that could be left behind."""
         return []
 
     async def end(self) -> None:
@@ -226,8 +227,9 @@ def _require_pidfds() -> None:
 def _hosts_on(folder: Path) -> frozenset[str]:
     """Return the names of the hosts that are on. The set is empty if the lab has stopped.
 
-    The init replies only after it finishes its current request, which may be a power-off for an Outlast
-    process that has since died. Raises HostError if it does not reply in time.
+    The lab's init process replies only after it has finished its current request. So the answer includes the effect
+    of a power-off in progress, even if the process that requested it has died. Raises HostError if the init does
+    not reply in time.
     """
     try:
         with messages.connect(folder / INIT_SOCKET, scaled(LOOK_TIMEOUT_S)) as connection:

@@ -14,9 +14,8 @@ from outlast.systems.defaults import DefaultsTable, RenderedSettings
 ETCD: Final = DefaultsTable(
     "etcd",
     {
-        **{
-            name: default for name, (default, _) in OPTIONS.items() if name != "pre-vote"
-        },  # pre-vote is omitted because its default differs between 3.4 and 3.5
+        # pre-vote is omitted because its default differs between etcd 3.4 and 3.5.
+        **{name: default for name, (default, _) in OPTIONS.items() if name != "pre-vote"},
         "logger": "zap",
         "unsafe-no-fsync": "false",
         "GOGC": "100",

@@ -1,7 +1,7 @@
 """Configures and starts Alertmanager on a lab host.
 
-Each alert is sent immediately and ungrouped to the exporter's ``/alerts`` endpoint, which logs it. A drill
-can then tell when the alert arrived.
+Each alert is sent immediately and ungrouped to the ``/alerts`` endpoint of Outlast's metrics exporter, which logs
+it. A drill can then tell when the alert arrived.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Finds the selectors in a PromQL expression, and whether missing series make its result always empty.
+"""Finds the selectors in a PromQL expression, and detects when it can have no result because series are missing.
 
 The expression is not evaluated. A recursive descent parser reads the tokens once, in linear time, and knows
 only enough grammar to distinguish selectors from functions, keywords and labels.
@@ -63,7 +63,7 @@ def selectors(expr: str) -> tuple[Selector, ...]:
 
 
 def lacking(expr: str, is_there: Callable[[Selector], bool]) -> tuple[Selector, ...]:
-    """Return the selectors whose missing series make an expression always empty, or () if it can have a result.
+    """Return () if an expression can have a result. Otherwise, return the selectors it needs that match no series.
 
     ``a or b`` needs only one of its operands, ``a unless b`` needs only ``a``, and ``absent(a)`` needs no
     series.
@@ -131,7 +131,7 @@ class _ExpressionReader:
         return [] if whole else [selector for branch in branches for selector in branch]
 
     def _operand(self, word: str) -> list[Selector]:
-        """Parse one token with its arguments or matchers, and return the missing selectors in them."""
+        """Parse one token with its arguments or matchers. Return the required selectors that match no series."""
         kind, text = self._tokens[self._at]
         if text == "(":
             return self._arguments()
@@ -156,7 +156,7 @@ class _ExpressionReader:
         return self._selector(text)
 
     def _arguments(self) -> list[Selector]:
-        """Parse a parenthesized list of expressions, and return their missing selectors."""
+        """Parse a parenthesized list of expressions. Return the required selectors that match no series."""
         self._at += 1
         selectors = self.alternatives()
         while self.peek() == ",":

@@ -21,7 +21,7 @@ from outlast.systems.assessment import Remedy
 
 FASTEST: Final = settings.TIMINGS["fast"]
 ELECTION_S: Final = 2
-"""The seconds that a candidate waits for the dead leader's REST API, which add to ``ttl`` in a failover."""
+"""The seconds that a standby waits for the dead leader's REST API. A failover takes this long on top of ``ttl``."""
 DEFAULT_LAG_BYTES: Final = 1_048_576
 RETRIEVE_RETRY_MS: Final = 500
 _RENEWED_KEY: Final = "leader-key-renewed-after-reset"
@@ -36,7 +36,10 @@ class PatroniRemedies(RemedyCatalog):
     """The remedy catalog for Patroni, which adds the watchdog, failsafe mode, timeouts and pg_rewind."""
 
     def remedies(self) -> tuple[Remedy, ...]:
-        """Return the remedies. Data loss remedies that keep quorum commit get a warning about its known losses."""
+        """Return the remedies.
+
+        If a remedy for data loss leaves quorum commit on, add a warning that quorum commit can still lose writes.
+        """
         is_exposed = self.mode.is_quorum and self.symptom.kind is FindingKind.LOST_WRITES
         return tuple(
             Remedy(remedy.settings, f"{remedy.cost} {_QUORUM_RISK}")
@@ -48,8 +51,9 @@ class PatroniRemedies(RemedyCatalog):
     def for_lost_writes(self) -> Iterator[Remedy]:
         """Yield remedies for data loss, starting with durable, synchronous commits.
 
-        The watchdog is added if the drill stopped Patroni itself. Strict mode, turning quorum commit off and
-        more synchronous standbys follow. For the stale quorum drill, turning quorum commit off comes first.
+        The watchdog is added if the drill stopped Patroni itself. The next remedies enable strict mode, turn quorum
+        commit off, and add a synchronous standby. For the drill quorum-stale-standby, turning quorum commit off
+        comes first.
         """
         yield from self._timeline_check()
         durable, fences = list(self.durability()), list(self.fences())
@@ -143,7 +147,10 @@ class PatroniRemedies(RemedyCatalog):
             yield self._no_restart()
 
     def for_needless_failover(self) -> Iterator[Remedy]:
-        """Yield the failsafe mode if the primary only lost the DCS, and timeouts that outlast the fault."""
+        """Yield remedies for an unnecessary failover.
+
+        They include failsafe mode if the primary lost only the DCS, and timeouts that are longer than the fault.
+        """
         yield from super().for_needless_failover()
         if self._lost_dcs():
             yield from self._failsafe()
@@ -185,8 +192,8 @@ class PatroniRemedies(RemedyCatalog):
     def faster_failover(self) -> Iterator[Remedy]:
         """Yield remedies with timeouts that shorten a failover.
 
-        If recovery waits for a key to expire, the outage is ttl + loop_wait + a margin. The first remedy then
-        has the longest timeouts that meet the RTO, and the second has the shortest that Patroni allows. If no
+        If recovery waits for a key in the DCS to expire, the outage is ttl + loop_wait + a margin. The first remedy
+        then has the longest timeouts that meet the RTO, and the second has the shortest that Patroni allows. If no
         key has to expire, only loop_wait is reduced.
         """
         target_s, now = self.target_s(), settings.timing(self.spec)
@@ -203,7 +210,8 @@ class PatroniRemedies(RemedyCatalog):
             return
         loop_wait = max(1, min(now.loop_wait, int(target_s / 10)))
         longest = int(target_s - loop_wait - settings.FAILOVER_MARGIN_S)
-        # The outage then lasts twice the ttl, minus the watchdog's margin.
+        # If the watchdog reset the host of etcd's leader, the new etcd leader renewed Patroni's leader key. The
+        # outage then lasts twice the ttl, minus the watchdog's margin, so the ttl must be about half as long.
         if self.is_caused_by(_RENEWED_KEY):
             longest = (longest + settings.WATCHDOG_MARGIN_S - ELECTION_S) // 2
         for ttl, wait in ((max(FASTEST.ttl, min(now.ttl, longest)), loop_wait), (FASTEST.ttl, 1)):
@@ -226,8 +234,9 @@ class PatroniRemedies(RemedyCatalog):
     def faster_standby_loss(self) -> Iterator[Remedy]:
         """Yield timeouts that make Patroni replace a lost synchronous standby sooner.
 
-        Patroni replaces it when its member key expires or its replication connection times out. Quorum commit
-        would avoid the wait, but it can lose committed writes, even with a watchdog.
+        Patroni replaces the standby when the standby's member key expires or its replication connection times out.
+        Quorum commit would avoid the wait. It is not proposed, because it can lose committed writes, even with a
+        watchdog.
         """
         if any(entry.params.get("kind") == "replication-only" for entry in self.faults()):
             yield from self.shorter_sender_timeout()  # the standby's member key does not expire
@@ -248,13 +257,19 @@ class PatroniRemedies(RemedyCatalog):
         )
 
     def more_sync_standbys(self) -> Remedy:
-        """Return the remedy that adds a synchronous standby, updating an explicit ``synchronous_node_count``."""
+        """Return the remedy that adds a synchronous standby.
+
+        If the cluster file sets Patroni's ``synchronous_node_count`` explicitly, the remedy raises that too.
+        """
         remedy = super().more_sync_standbys()
         restated = self._restated("synchronous_node_count", self.mode.count + 1)
         return Remedy({**remedy.settings, **restated}, remedy.cost)
 
     def parameter(self, name: str, value: str, cost: str) -> Remedy:
-        """Return a remedy that sets a parameter, in patroni.yml if a value there would override the DCS."""
+        """Return a remedy that sets a PostgreSQL parameter.
+
+        If patroni.yml has a value that would override the one in the DCS, the remedy changes patroni.yml.
+        """
         own = postgresql_setting(self.spec, "parameters")
         is_own = name in settings.file_parameters(self.spec, self.spec.primary())
         if is_own and isinstance(own, Mapping) and name in own:
@@ -295,9 +310,10 @@ class PatroniRemedies(RemedyCatalog):
             )
 
     def _timeline_check(self) -> Iterator[Remedy]:
-        """Yield ``check_timeline`` for the stale node drill with asynchronous replication.
+        """Propose ``check_timeline`` if the drill is stale-node-boots-first and replication is asynchronous.
 
-        Promoting a stale node loses writes and reuses a timeline ID, so the other nodes cannot follow it.
+        Promoting a node that missed the last failover loses writes and reuses a timeline ID, so the other nodes
+        cannot follow it.
         """
         if self.symptom.drill.name == STALE_NODE and not self.mode.is_synchronous:
             yield Remedy(
@@ -335,7 +351,10 @@ class PatroniRemedies(RemedyCatalog):
         return Remedy(changed, cost)
 
     def _restated(self, name: str, value: object) -> dict[str, object]:
-        """Return a change of ``patroni.<name>`` if the cluster file sets that key, which overrides ``sync``."""
+        """Return ``{"patroni.<name>": value}`` if the cluster file sets that key, and otherwise {}.
+
+        Such a key overrides the ``sync`` setting, so a remedy that changes ``sync`` must change the key too.
+        """
         return {f"patroni.{name}": value} if name in PATRONI.of(self.spec) else {}
 
     def _cannot_serve(self) -> bool:
@@ -361,9 +380,9 @@ class PatroniRemedies(RemedyCatalog):
         return self.is_caused_by(_RENEWED_KEY) or super()._waited_for_timeouts()
 
     def _waits_for_ttl(self) -> bool:
-        """Return whether recovery waits for a key to expire.
+        """Return whether recovery from the drill's faults has to wait for a key in the DCS to expire.
 
-        It does not if only PostgreSQL was killed: Patroni then acts in its next HA cycle.
+        It does not if the faults only stop PostgreSQL: Patroni then acts in its next HA cycle.
         """
         return any(
             entry.fault not in ("process_kill", "crash_loop", "wal_full")

@@ -106,7 +106,7 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         return self.illegal(spec)
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
-        """Return the ports to publish, by name. Each value is the port on the member's own host."""
+        """Return the port that each node and the monitor listen on, by name, so that the lab can publish it."""
         names = [*(node.name for node in spec.nodes), settings.monitor(spec).name]
         return dict.fromkeys(names, POSTGRES_PORT)
 

@@ -17,7 +17,7 @@ RAFTLOG: Final = DefaultsTable(
 
 
 def rendered(spec: ClusterSpec, _major: int = 0) -> list[RenderedSettings]:
-    """Return the settings of a member."""
+    """Return the settings with which a lab runs a raftlog node, for comparison with raftlog's defaults."""
     conf = settings.config(spec, spec.primary(), {node.name: 0 for node in spec.nodes})
     values = {name: value.strip('"') for name, value in assignments(conf).items()}
     values[settings.NO_FSYNC] = str(int(not spec.fsync))

@@ -32,7 +32,10 @@ _FENCING: Final = (
 )
 _PARTNERS: Final = re.compile(r"(PRIMARY|MASTER|UPSTREAM)_(HOST|NODE)$|PARTNER_NODES|PEERS")
 _HINTED: Final = 4
-"""The score for a container whose only sign of repmgr is a variable that a client may also have, such as a password."""
+"""The low ``ContainerRole.strength`` for a container whose only sign of repmgr is weak.
+
+That sign is a ``REPMGR_*`` variable that a mere client may also have, such as a password.
+"""
 
 _CONNECT_TIMEOUT_S: Final = 5
 _DEFAULT: Final = "the Bitnami image's default"
@@ -77,7 +80,11 @@ class RepmgrContainers:
         return ContainerRole(MANAGED, at, cluster=_first_partner(container, project), name=name)
 
     def read(self, cluster: ContainerCluster, draft: pg.Draft) -> None:
-        """Add the primary, the witness, the priorities, repmgrd's settings and the server parameters to the draft."""
+        """Import the containers' configuration into ``draft``, the cluster file that is being built.
+
+        This covers the initial primary, repmgr's witness server, the nodes' priorities, repmgrd's settings and the
+        PostgreSQL parameters.
+        """
         for witness in cluster.others.get("witness", [])[:1]:
             draft.service("witness", witness.name, witness.at)
             draft.accept(witness.at, "the repmgr witness")

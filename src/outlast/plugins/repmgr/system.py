@@ -1,7 +1,7 @@
 """Deploys a repmgr cluster.
 
-Every node gets a copy of one seed data directory, so no standby needs to be cloned. The primary registers
-first. Then the standbys start streaming and register, the witness follows, and repmgrd starts on every
+Every node gets a copy of one pre-initialized data directory, so no standby needs to be cloned. The primary
+registers first. Then the standbys start streaming and register, the witness follows, and repmgrd starts on every
 member.
 """
 
@@ -137,7 +137,8 @@ async def _add_standby(cluster: RepmgrCluster, node: sdk.NodeSpec) -> None:
 async def _add_witness(cluster: RepmgrCluster, witness: sdk.ServiceSpec) -> None:
     """Create, start and register the witness.
 
-    It is not copied from the seed, because repmgr rejects a witness that has the cluster's system identifier.
+    Unlike the nodes, it does not get a copy of their pre-initialized data directory, because repmgr rejects a
+    witness that has the cluster's system identifier.
     """
     lab, spec = cluster.lab, cluster.spec
     host = await lab.add_host(witness.name, witness.address)
@@ -156,7 +157,7 @@ async def _add_witness(cluster: RepmgrCluster, witness: sdk.ServiceSpec) -> None
 
 
 class WitnessService(sdk.SystemService):
-    """A witness, which votes and holds no data."""
+    """A repmgr witness server, which helps to decide whether to fail over, and holds none of the cluster's data."""
 
     kind = "witness"
     role = sdk.Role.MONITOR

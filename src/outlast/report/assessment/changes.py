@@ -1,4 +1,4 @@
-"""Prepares the diffs and steps of a fix, so that the terminal and the page show them alike."""
+"""Prepares the diffs and manual steps of a recommended fix, for both the terminal report and the HTML report."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""``outlast assess FILE --kubernetes CONTEXT``: tests the failures on a copy in a dedicated namespace."""
+"""``outlast assess FILE --kubernetes CONTEXT``: tests failures on a temporary copy of the cluster in FILE.
+
+The copy runs in a Kubernetes namespace of its own.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +50,10 @@ _RENDERED: Final = (
 async def scratch_place(
     manifest: UserManifest, context: str, allow: Sequence[str], request: PlaceRequest
 ) -> AsyncIterator[KubernetesPlace]:
-    """Yield the place for a copy that has not started yet, and remove the copy afterwards. Raises OutlastError."""
+    """Yield the object that runs an assessment's drills on a temporary copy of the manifest's cluster.
+
+    The copy is not started here, but it is removed when the block ends. Raises OutlastError.
+    """
     if not context.strip():
         raise ConfigError("must name a context", key="--kubernetes", hint="see kubectl config get-contexts")
     grants = _grants(allow)
@@ -79,7 +85,7 @@ def _checked_settings(manifest: UserManifest) -> dict[str, Any]:
 
 
 def _attach_options(request: PlaceRequest) -> dict[str, str]:
-    """Convert the ``--set`` values to options for attaching the copy. Raises ConfigError."""
+    """Convert the ``--set`` values to options for connecting to the temporary cluster. Raises ConfigError."""
     options = {}
     for setting in request.settings:
         key, _, value = setting.partition("=")
@@ -102,7 +108,10 @@ def _grants(allow: Sequence[str]) -> tuple[str, ...]:
 
 
 class _ManifestCopyPlace(KubernetesPlace):
-    """Runs each failure on the copy. A fix is applied to the running copy, as the user would apply it."""
+    """Runs an assessment's drills on a temporary copy of the cluster in the user's manifest.
+
+    A proposed fix is tested by applying the changed manifest to the copy, as the user would.
+    """
 
     tries_fixes = True
 
@@ -158,7 +167,7 @@ class _ManifestCopyPlace(KubernetesPlace):
         return cluster
 
     def remaining(self, plan: AssessmentPlan) -> AssessmentPlan:
-        """Return the whole plan, and show how the copy will differ."""
+        """Print how the temporary cluster will differ from the user's manifest, and return the plan unchanged."""
         for decisive, label in ((True, "differs decisively"), (False, "differs")):
             for line in described(self.subject.spec.differences, decisive=decisive):
                 self.request.progress(f"{label}: {line}")
@@ -187,16 +196,23 @@ class _ManifestCopyPlace(KubernetesPlace):
         return tuple(self._findings(self._fixed(ClusterSettings.of(spec).fix)))
 
     async def start(self) -> None:
-        """Start the copy. Raises ConfigError for a manifest that Kubernetes rejects, or PlaceUnusableError."""
+        """Start the temporary copy of the user's cluster.
+
+        Raises ConfigError if Kubernetes rejects the manifest, and PlaceUnusableError if the copy does not start.
+        """
         self.request.progress(f"starting a copy in the namespace {self.lab}")
         await self._copy.create(self._manifest)
         try:
             await self._apply({})
-        except OutlastError as error:  # not a verdict: the isolation of the copy may be the reason
+        except OutlastError as error:
+            # Do not blame the user's manifest: the changes that isolate the copy may have broken the start.
             raise PlaceUnusableError(error.message, hint=error.hint) from error
 
     async def primary_for(self, run: PlacedRun) -> str:
-        """Apply the run's fix and return the primary. A copy that an earlier failure damaged is replaced first."""
+        """Apply the settings that the run tests to the temporary cluster, and return that cluster's primary.
+
+        If an earlier drill has left the cluster damaged, it is first replaced with a fresh one.
+        """
         if self._applied is not None:
             try:
                 await self.settled_primary()

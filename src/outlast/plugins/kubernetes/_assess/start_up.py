@@ -18,9 +18,15 @@ from outlast.plugins.kubernetes.pod import Pod
 _TIMEOUT_S: Final = 600.0
 """The seconds allowed for the start. It is long because the nodes may have to pull images."""
 _STUCK_S: Final = 60.0
-"""How long a pod may fail or stay unscheduled. An autoscaler or a provisioner may need that time."""
+"""How long a pod may keep failing or stay unscheduled before the start is abandoned.
+
+This gives an autoscaler time to add a node, or a provisioner time to create a volume.
+"""
 _STEADY_S: Final = 6.0
-"""The seconds for which a Cluster must stay healthy. The status is stale until the operator notices a change."""
+"""The seconds for which a Cluster must stay healthy before it counts as started.
+
+One healthy status is not enough, because the status is stale until the operator notices a change.
+"""
 _POLL_S: Final = 3.0
 _STUCK: Final = (
     "Unschedulable",

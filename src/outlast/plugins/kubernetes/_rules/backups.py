@@ -39,7 +39,7 @@ def _backup_example(bad: str, good: str) -> RuleExample:
 )
 @ManifestCheck
 def check_backup(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report a cluster without backups, although another tool may take them.
+    """Report a cluster whose manifests configure no backups. It is only a warning: another tool may take them.
 
     A replica cluster is skipped, because it relies on the backups of its source.
     """
@@ -79,7 +79,10 @@ def check_archiving(cluster: OperatedCluster) -> Iterator[Problem]:
 @NOT_ARCHIVED
 @ManifestCheck
 def check_store(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report a reference to an ObjectStore that the files lack, although it may be deployed from elsewhere."""
+    """Report a reference to an ObjectStore that none of the reviewed files defines.
+
+    It is only a warning, because the ObjectStore may be deployed from other files.
+    """
     if isinstance(cluster, CloudNativeCluster) and (at := cluster.missing_store) is not None:
         words = {"reason": "but no ObjectStore in these files has that name"}
         yield Problem(at, {**words, "remedy": "Correct the name, or add that ObjectStore"})
@@ -138,7 +141,11 @@ def check_suspended(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_backup_method(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report a ScheduledBackup whose method the cluster does not configure, as after a migration to the plugin."""
+    """Report a ScheduledBackup that uses a backup method for which the cluster has no configuration.
+
+    This happens, for example, if the cluster was migrated to the Barman Cloud plugin but its ScheduledBackup was
+    not.
+    """
     if not isinstance(cluster, CloudNativeCluster):
         return
     sections = {
@@ -173,7 +180,11 @@ def check_backup_method(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_schedule_fields(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report a schedule with five fields. The operator reads seconds first, and treats the weekday as optional."""
+    """Report a backup schedule that has five fields, like a crontab entry.
+
+    The operator accepts it, because the weekday is optional. But it reads the first field as seconds, so every
+    field has a different meaning than in a crontab.
+    """
     if not isinstance(cluster, CloudNativeCluster):
         return
     for backup in cluster.scheduled_backups:
@@ -259,7 +270,10 @@ def check_restore_source(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_own_archive(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report two clusters that share an archive. It is an error only if one file or kustomization deploys both."""
+    """Report two clusters that write to the same archive.
+
+    The problem is reported as certain only if one file or one kustomization deploys both clusters.
+    """
     others = [other for other in cluster.others if type(other) is type(cluster)]
     for archive in cluster.archives:
         sharing = [

@@ -1,4 +1,4 @@
-"""Expresses a change in Patroni's keys, and gives the steps that apply it to a running cluster.
+"""Translates a change of settings into Patroni's configuration keys, and into steps for a running cluster.
 
 Source: Patroni documentation, "Patroni configuration" and "patronictl".
 """
@@ -71,7 +71,8 @@ def value_at(document: object, path: Path) -> object:
 def placed(document: object, root: Path, settings: Mapping[Path, JsonValue]) -> dict[Path, JsonValue]:
     """Return the settings that must be written to ``document``, with ``root`` prepended to each path.
 
-    A setting is omitted if the document already has that value, explicitly or through ``_SYNC_DEFAULTS``.
+    A setting is omitted if the document already has that value. It is also omitted if the document lacks it and the
+    value is Patroni's default, as listed in ``_SYNC_DEFAULTS``.
     """
     return {
         (*root, *path): value
@@ -107,7 +108,7 @@ def edit_config(change: SettingsChange, settings: Mapping[Path, JsonValue]) -> l
 
 
 def parameter_checks(change: SettingsChange) -> list[str]:
-    """Return the steps that verify changed PostgreSQL parameters, followed by any flush steps."""
+    """Return the steps that verify changed PostgreSQL parameters, and that flush the disks if fsync is turned on."""
     shown = " ".join(f"SHOW {name};" for name in change.parameters)
     check = (
         f"On every node, wait for the new value, which ALTER SYSTEM, ROLE or DATABASE can override: {shown}"
@@ -135,7 +136,7 @@ def shared_and_own(sources: Sequence[Source], change: SettingsChange) -> tuple[l
 
 def overridden(document: object, settings: Mapping[Path, JsonValue]) -> dict[Path, JsonValue]:
     """Return the dynamic settings that a node's own file overrides."""
-    with kept_umask():  # imported lazily: only a remedy needs Patroni
+    with kept_umask():  # imported lazily: Patroni is needed only when a fix is proposed
         from patroni.postgresql.config import ConfigHandler
 
     return {

@@ -99,7 +99,10 @@ def take_etcd_options(draft: Draft, options: Options, member: At) -> None:
 
 
 def _check_identity(draft: Draft, options: Options) -> None:
-    """Record what would keep a member from joining the others, or from keeping its data."""
+    """Look for options that would keep an etcd member from joining the others, or from keeping its data.
+
+    The lab's etcd would not have these problems, so they are recorded as differences from the user's files.
+    """
     lab = "the lab's members form one cluster and keep their data"
     values = {name: value for name, (value, _) in options.items()}
     for name in ("name", "advertise-client-urls", "initial-advertise-peer-urls"):

@@ -25,9 +25,10 @@ from outlast.plugins.postgres.importers.walk import Mapped, Walk
 from outlast.plugins.postgres.servers.access import REPLICATOR
 
 LIVE_CLAIM: Final = 99
-"""The strength of the claim that the cluster runs Patroni, when made by the live configuration.
+"""How strongly the output of ``patronictl show-config`` (the live configuration) shows that Patroni is the manager.
 
-No other file uses this value, so later importers use it to detect that a live configuration was read.
+Importers record such a score in ``Draft.claims``. No other kind of file gets this score, so it also tells later
+importers that the live configuration was read.
 """
 
 STANDBY_NAMES: Final = "synchronous_standby_names"
@@ -93,7 +94,7 @@ def local_section(walk: Walk) -> None:
 
 
 def live_config(draft: Draft) -> At | None:
-    """Return the location of the live dynamic configuration, or None if none was imported."""
+    """Return the location of the imported output of ``patronictl show-config``, or None if there is none."""
     strength, at = draft.claims.get("patroni", (0, None))
     return at if strength == LIVE_CLAIM else None
 
@@ -150,7 +151,7 @@ def _options(walk: Walk, path: Path, precedence: int) -> None:
 
 
 def _is_harmless(key: str, value: JsonValue) -> bool:
-    """Return whether the lab can omit this ``_POSTGRESQL`` setting without changing how it handles failures."""
+    """Return whether the lab can omit this key of Patroni's ``postgresql`` section without affecting failovers."""
     if key.startswith("create_replica_method"):
         return value == ["basebackup"]
     if key == "basebackup":  # the options accepted below only affect a copy's speed and logging
@@ -224,7 +225,7 @@ def _parameters(walk: Walk, path: Path, precedence: int, overridden: Collection[
 
 
 def hand_set_sync(draft: Draft) -> At | None:
-    """Return the location of ``synchronous_standby_names`` if it set the draft's ``sync`` mode, or None."""
+    """If the imported ``sync`` mode came from ``synchronous_standby_names``, return that parameter's location."""
     _, at = draft.settings.get(("sync",), (None, None))
     return at if at is not None and STANDBY_NAMES in at.key.lower() else None
 

@@ -18,14 +18,18 @@ _MEMBER_KEYS: Final = {
     "raft": ("self_addr", "partner_addrs"),
     "zookeeper": ("hosts",),
 }
-"""The keys that name members, by kind of DCS. Patroni uses the first kind, in this order, that is configured."""
+"""For each kind of DCS, the keys in patroni.yml that give the addresses of its servers.
+
+If a file configures several kinds, Patroni uses the one that comes first here.
+"""
 
 
 def store(walk: Walk, node: DraftNode | None = None) -> None:
     """Import the members of the DCS.
 
     Args:
-        node: The node to which the file belongs. Its address replaces a lone loopback endpoint.
+        node: The node to which this patroni.yml belongs. If the file's only DCS endpoint is a loopback address, the
+            DCS member is taken to run on that node's host.
     """
     draft = walk.draft
     kinds = [kind for kind in _MEMBER_KEYS if walk.get_unseen(kind) is not None]

@@ -1,9 +1,8 @@
 """Computes data loss, split brain and downtime of a simulated run, with the same definitions as the checkers.
 
-The input is the list of acknowledged ``Writes`` ranges. A write survives if its WAL position is in the
-history of the final primary. Downtime is the longest gap between surviving writes. Split brain time is the
-union of the periods with two writers. For a fixed number of timelines, the cost is linear in the number of
-ranges.
+The input is a list of ``Writes``, each a range of consecutive acknowledged writes. A write survives if the final
+primary's WAL contains it. Downtime is the longest gap between surviving writes. Split brain time is the union of
+the periods with two writers. For a fixed number of timelines, the cost is linear in the number of ranges.
 """
 
 from __future__ import annotations
@@ -17,9 +16,10 @@ from outlast.plugins.patroni.simulation.model.postgres import VirtualServer
 
 
 def surviving(acked: Sequence[Writes], primary: VirtualServer | None) -> list[int]:
-    """Return how many writes of each range the final primary has.
+    """Return, for each batch of acknowledged writes, how many of them the final primary has.
 
-    Without a primary there is no final read, so all writes count as surviving.
+    If there is no primary, all writes count as surviving, because a real run could not read the data back to find a
+    loss.
     """
     if primary is None:
         return [writes.size for writes in acked]
@@ -31,7 +31,10 @@ def surviving(acked: Sequence[Writes], primary: VirtualServer | None) -> list[in
 
 
 def outage_s(acked: Sequence[Writes], survivors: Sequence[int], begin: float, end: float) -> float:
-    """Return the longest wait, in seconds, of the primary-following clients for a write that survived."""
+    """Return the downtime in seconds: the longest time that clients waited for a write that was not later lost.
+
+    Only clients that follow the primary count, and not those that are pinned to one node.
+    """
     longest_s, asked = 0.0, begin
     for writes, count in zip(acked, survivors, strict=True):
         if count and writes.worker.node is None:

@@ -1,4 +1,4 @@
-"""A balancer's REST API, which controls Pgpool-II and verifies each change on the servers.
+"""A REST API that controls a Pgpool-II load balancer, and verifies each change on the PostgreSQL servers.
 
 HTTP ─▶ app (routes, tokens, errors) ─▶ balancer (validates, acts, verifies) ─▶ PCP, and an agent on each server
 """

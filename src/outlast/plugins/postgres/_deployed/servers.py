@@ -1,4 +1,4 @@
-"""Compares the parameters of a deployment's servers, and edits those of a server that has its own files."""
+"""Compares and edits the PostgreSQL parameters in the configuration files of the user's servers."""
 
 from __future__ import annotations
 

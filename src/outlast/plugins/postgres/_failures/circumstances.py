@@ -14,13 +14,13 @@ CONNECTIONS_MAX: Final = 500
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Circumstances:
-    """A cluster's hosts, archive and load.
+    """The properties of a cluster's hosts, WAL archive and load that decide which failures an assessment tests.
 
     Attributes:
         other_hosts: The hosts without a database node that also lose power in a total power failure.
-        lease_s: How long the primary's lease in the DCS lasts.
+        lease_s: The time to live of the primary's leader lock in the DCS, such as Patroni's ``ttl``.
         vrrp_hosts: The hosts that share a virtual address through keepalived.
-        advert_s: How often the holder of that address advertises it.
+        advert_s: The interval between keepalived's VRRP advertisements, in seconds.
         has_own_disks: Whether the lab can fill one node's disk.
         slots_obstacle: Why the lab cannot occupy the primary's connection slots, or "".
         wal_bytes_per_s: The WAL rate that ``outlast collect`` saw on the primary, or 0.
@@ -38,7 +38,7 @@ class Circumstances:
 
 
 def stated_circumstances(spec: ClusterSpec, parameters: Mapping[str, str]) -> Circumstances:
-    """Return the circumstances that follow from a cluster file and the primary's parameters."""
+    """Derive the properties that decide which failures to test from a cluster file and the primary's parameters."""
     nodes = {node.name for node in spec.nodes}
     slots = parameters.get("max_connections", "")
     obstacle = ""

@@ -32,7 +32,7 @@ _EXPECTED: Final = "specify a SQL file, which may be gzipped, or a pg_dump archi
 
 @dataclass(frozen=True, slots=True)
 class DataFile:
-    """One file in the ``data`` setting. ``encoding`` is that of a SQL file, or None for a pg_dump archive."""
+    """A SQL file or pg_dump archive that the ``data`` setting lists. ``encoding`` is None for an archive."""
 
     path: Path
     encoding: str | None = None
@@ -76,7 +76,10 @@ class DataFile:
 
     @contextlib.contextmanager
     def lines(self) -> Iterator[Iterator[str]]:
-        """Yield the lines with their endings. ``raw`` restores bytes that are not UTF-8. Raises ConfigError."""
+        """Provide an iterator over the lines of SQL, with their line endings. Raises ConfigError.
+
+        Bytes that are not valid UTF-8 become surrogate escapes, which the function ``raw`` converts back.
+        """
         lines = self._restored() if self.encoding is None else self._plain()
         with contextlib.closing(lines):
             yield lines
@@ -161,7 +164,7 @@ def raw(text: str) -> bytes:
 
 
 def stamp(path: str) -> tuple[int, ...]:
-    """Return a value that changes when a file or an archive's directory is written again or removed."""
+    """Return a value that changes when the file, or the pg_dump directory, at ``path`` is rewritten or removed."""
     try:
         status = (Path(path, "toc.dat") if Path(path).is_dir() else Path(path)).stat()
     except OSError:

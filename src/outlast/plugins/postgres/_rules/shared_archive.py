@@ -34,13 +34,13 @@ def _candidates(deployment: Deployment) -> list[DatabaseNode]:
 
 
 def _places(command: str) -> set[str]:
-    """Return the directories and pgBackRest's stanzas that a command names for a WAL file."""
+    """Return the archives that an archive or restore command uses: directories, and pgBackRest stanzas."""
     directories = {posixpath.normpath(directory) for directory in _DIRECTORY.findall(command)}
     return directories | {f"the stanza {stanza}" for stanza in _STANZA.findall(command)}
 
 
 def _archives(deployment: Deployment) -> dict[DatabaseNode, set[str]]:
-    """Return where each node archives, if its command shows that."""
+    """Return each node's WAL archives. A node is omitted if its ``archive_command`` does not reveal them."""
     archives = {}
     for node in _candidates(deployment):
         server = ServerParameters.of(node)
@@ -51,7 +51,7 @@ def _archives(deployment: Deployment) -> dict[DatabaseNode, set[str]]:
 
 
 def _restored_places(deployment: Deployment) -> list[set[str]]:
-    """Return the places from which each ``restore_command`` reads, or [] if any command's places are unknown."""
+    """Return the archives from which each ``restore_command`` reads, or [] if that is unknown for any command."""
     commands = [node.restore_command for node in deployment.patroni.nodes]
     commands += [node["restore_command"] for node in deployment.repmgr_nodes]
     commands += [node.parameters["restore_command"] for node in deployment.nodes]
@@ -171,10 +171,11 @@ def check_partly_discarded(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_restored_archive(deployment: Deployment) -> Iterator[Problem]:
-    """Report a node that archives to a place from which no ``restore_command`` reads.
+    """Report a node that archives its WAL to a location from which no ``restore_command`` reads.
 
-    The finding is uncertain if no node archives to the place that is read, because a mount or a copy job may connect
-    the two places.
+    If no node at all archives to a location that is read, the problem is reported as uncertain, because a mount or
+    a copy job may connect the locations. A remote location (``host:/path``) is then not reported, and is otherwise
+    reported as uncertain.
     """
     archives = _archives(deployment)
     restored = {place for places in _restored_places(deployment) for place in places}

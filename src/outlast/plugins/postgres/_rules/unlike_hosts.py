@@ -1,6 +1,6 @@
 """Rules that compare the database hosts with each other.
 
-They find differences that drills miss, such as those that affect only clients other than the lab's.
+They find differences that drills miss, for example because only clients that the lab does not run are affected.
 """
 
 from __future__ import annotations
@@ -66,9 +66,10 @@ def _is_restarted(pooler: PgbouncerConfig) -> bool:
     compares_files=True,
 )
 def check_restarts(deployment: Deployment) -> Iterator[Problem]:
-    """Report a PgBouncer that systemd does not restart, although it does on another host.
+    """Report a host on which systemd does not restart PgBouncer, if systemd does restart it on another host.
 
-    If no host restarts PgBouncer, the assessment's failure pgbouncer-kill reveals that instead.
+    Nothing is reported if no host restarts PgBouncer. The pgbouncer-kill drill of ``outlast assess`` finds that
+    case.
     """
     poolers = _local_poolers(deployment)
     restarted = [pooler for pooler in poolers if _is_restarted(pooler)]
@@ -104,10 +105,10 @@ def check_entries(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _differences(pooler: PgbouncerConfig, other: PgbouncerConfig) -> Iterator[tuple[FileSetting, str, str]]:
-    """Yield each database or user of ``other`` that ``pooler`` lacks or has another password for.
+    """Yield each database or user that ``other`` has and ``pooler`` lacks, and each user whose password differs.
 
-    Only secrets of the same form are compared, and SCRAM secrets are not: two SCRAM secrets, or a hash and a plain
-    password, may stand for the same password.
+    Passwords are compared only if both are in plain text or both are MD5 hashes. Two different SCRAM secrets, or a
+    hash and a plain password, may stand for the same password.
     """
     for name in other.databases:
         if name not in pooler.databases and "*" not in pooler.databases:
@@ -160,7 +161,10 @@ def check_admitted_clients(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _sample_clients(rule: HbaRule, deployment: Deployment) -> Iterator[tuple[tuple[str, str], str]]:
-    """Yield example logins that a rule admits, each with an address that no node has. "" stands for any name."""
+    """Yield example clients that a pg_hba rule admits, as ((database, user), host). No host is a database node.
+
+    The database or the user is "" if the rule does not give a literal name, as with ``all``.
+    """
     if rule.method == "reject" or rule.is_local:
         return
     if isinstance(rule.address, str):

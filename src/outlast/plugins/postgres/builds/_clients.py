@@ -26,7 +26,7 @@ def client_bin_dir(cluster: Cluster, version: str | None = None) -> Path | None:
     """Return the directory of client programs to put first on a host's PATH, or None to leave PATH alone.
 
     Args:
-        cluster: The cluster. In a lab, the clients come from the same build as the servers. For an attached
+        cluster: For a lab, the client programs come from the same PostgreSQL build as the servers. For an attached
             cluster, they come from the best matching build on this machine.
         version: The PostgreSQL version of an attached cluster's servers, such as ``17.4``, or None if unknown.
     """
@@ -57,7 +57,10 @@ def server_build(spec: ClusterSpec) -> PostgresInstall | None:
 
 
 def lab_build(lab: Lab) -> PostgresInstall | None:
-    """Return the PostgreSQL that a lab runs, or None. The result is cached in the lab until an upgrade changes it."""
+    """Return the PostgreSQL build that a lab runs, or None.
+
+    The result is cached in the lab's directory until the lab's ``version`` or ``bin`` setting changes.
+    """
     with contextlib.suppress(ConfigError, UnavailableError):  # the lab is incomplete, or its build has gone
         document = lookup.read_document(lab)
         choice = [document.get("version"), document.get("bin")]

@@ -28,7 +28,8 @@ from outlast.plugins.postgres.builds.install import (
 _OLDEST_FETCHED: Final = 12
 """The oldest major version that can be fetched.
 
-Presets need a newer version, but a lab made from the user's own configuration files can run on this one.
+Outlast's built-in cluster presets need a newer version. This one is for labs that run the user's own configuration
+files.
 """
 _STAGING: Final = ".partial-"
 

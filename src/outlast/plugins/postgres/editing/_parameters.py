@@ -1,4 +1,7 @@
-"""The PostgreSQL parameters that a change sets, and the steps that must follow, whichever file holds them."""
+"""Translates a change of settings into PostgreSQL parameters, and into manual steps for the user.
+
+The result does not depend on which configuration file holds the parameters.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,11 @@ STANDBY_NAMES: Final = "synchronous_standby_names"
 
 
 def changed_parameters(change: SettingsChange, standbys: str = "*") -> dict[str, JsonValue]:
-    """Return the parameters that a change sets. If ``sync`` changes, synchronous_standby_names lists ``standbys``."""
+    """Return the PostgreSQL parameters that a change sets.
+
+    If the synchronous mode changes, they include synchronous_standby_names, with ``standbys`` as its list of names.
+    That parameter is "" if the new mode is off.
+    """
     spec = change.after
     names = f"{'ANY' if spec.sync == 'quorum' else 'FIRST'} {spec.sync_standbys} ({standbys})"
     return change.parameters | (
@@ -21,6 +28,9 @@ def changed_parameters(change: SettingsChange, standbys: str = "*") -> dict[str,
 
 
 def flush_steps(change: SettingsChange) -> list[str]:
-    """Return the manual step to flush the disks if the change turns fsync on, which does not flush earlier writes."""
+    """If the change turns fsync on, return a step that tells the user to flush the disks.
+
+    The step is needed because turning fsync on does not flush what was written earlier.
+    """
     is_enabled = change.parameters.get("fsync") in (True, "on")
     return ["On every node, flush the data that was written without fsync: sync"] if is_enabled else []

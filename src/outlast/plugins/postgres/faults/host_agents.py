@@ -16,10 +16,11 @@ from outlast.faults.process.host_agents import exit_cleanly, send_signal
 
 
 def guard_replay() -> int:
-    """Resume a stopped startup process, whose pid is the only argument, when a promotion or a shutdown is requested.
+    """Send SIGCONT to a standby's stopped startup process as soon as a promotion or a shutdown is requested.
 
-    A real replay pause does not block a promotion or a shutdown, so stopping the process must not either. The
-    postmaster requests both with a signal, which stays pending while the process is stopped.
+    The process's pid is the only command-line argument. A fault stopped the process to imitate a pause of WAL
+    replay. A real pause does not block a promotion or a shutdown, so the imitation must not either. The postmaster
+    requests both with a signal, which this function sees as pending on the stopped process.
     """
     pid = int(sys.argv[1])
     needed = sum(1 << (number - 1) for number in (signal.SIGTERM, signal.SIGQUIT, signal.SIGUSR2))

@@ -52,7 +52,7 @@ class SlotDrop(SqlFault):
         return super().unavailable_reason(cluster) or alone
 
     def scope_in(self, cluster: Cluster) -> Scope:
-        """Include standbys if replication cascades, because they then have slots too."""
+        """Return which nodes this fault can target. With cascading replication, standbys have slots and qualify too."""
         spec = cluster.spec
         cascades = spec.standby_cluster or any("replicatefrom" in node.tags for node in spec.nodes)
         return Scope.NODES if cascades else self.scope
@@ -107,8 +107,8 @@ class SlotDrop(SqlFault):
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Recreate the slot if it is still missing and the server is still a primary.
 
-        This counts as a manual repair, so it is done only if the drill allows the ``create_slot`` operator
-        action.
+        In production, an administrator would have to do this. So it is done only if the drill allows the manual
+        action ``create_slot``.
         """
         folder = cluster.lab.folder
         if not operator_log.allows(folder, "create_slot"):

@@ -1,4 +1,7 @@
-"""Builds the ``differences`` list of an imported cluster file from the draft's notes, warnings and unknown facts."""
+"""Builds an imported cluster file's ``differences``: the ways in which its lab differs from the user's files.
+
+They come from the importers' notes and warnings, and from key settings that the importers could not determine.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Basis, Fact, ImportedFact
 
 _ALIKE_MAX: Final = 30
-"""The most differences with the same file and reason that are listed. A Helm chart's values can have hundreds."""
+"""At most this many differences are listed for the same file and reason. A Helm chart's values can cause hundreds."""
 _DECISIVE_FACTS: Final = {
     Fact.MANAGER: "the cluster manager is",
     Fact.SYNC: "the synchronous mode is",
@@ -62,9 +65,10 @@ def _unknown(facts: Sequence[ImportedFact], anywhere: At) -> Iterator[LabDiffere
 
 
 def _noted(draft: Draft, anywhere: At) -> Iterator[LabDifference]:
-    """Yield a difference for each warning that is not harmless, and for each other line that was changed or omitted.
+    """Yield the differences between the lab and the user's files that the importers' warnings and notes imply.
 
-    Values are not quoted, because any of them may hold a secret.
+    There is one for each warning that is not harmless, and one for each other line that the import changed or
+    omitted. A difference names the setting but not its value, which may be a secret.
     """
     warnings = [
         (warning.at or anywhere, warning.text, True, warning.replaces)

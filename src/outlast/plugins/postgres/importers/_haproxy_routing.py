@@ -36,7 +36,10 @@ _LAB: Final = "the lab's HAProxy lists and checks every node at its real address
 
 
 def is_harmless_line(line: Line) -> bool:
-    """Return whether a line only concerns logging, the process, HTTP traffic or a generous limit."""
+    """Return whether a line of haproxy.cfg can be ignored because it does not affect a failover.
+
+    Examples are logging, process settings, HTTP options, and a ``maxconn`` of 100 or more.
+    """
     return _HARMLESS_LINE.fullmatch(" ".join(line.words)) is not None
 
 
@@ -53,12 +56,12 @@ def is_labs_check(line: Line) -> bool:
 def compare_servers(
     draft: Draft, backend: Section, listed: Sequence[tuple[Server, DraftNode]], known: Mapping[str, set[str]]
 ) -> None:
-    """Record the nodes that a write backend misses, misaddresses or does not check.
+    """Record each node that the user's HAProxy backend for writes omits, lists at a wrong address, or does not check.
 
     Args:
-        draft: The cluster so far.
+        draft: The cluster that is being imported. The differences are recorded in it.
         backend: The backend for writes.
-        listed: Each of its servers, with the node that it was matched to.
+        listed: Each server of ``backend``, with the database node that it was matched to.
         known: The names and addresses of each node that another file describes, by node name.
     """
     reached = [node for _, node in listed]
@@ -134,7 +137,10 @@ def compare_entry(draft: Draft, backend: Section, frontends: Sequence[Section]) 
 
 
 def compare_ports(draft: Draft, frontends: Sequence[Section], sections: Sequence[Section]) -> None:
-    """Record the other sections that bind the port for writes. The kernel would spread the clients among them."""
+    """Record each other HAProxy section that binds the same address and port as a frontend for writes.
+
+    The kernel would spread the clients among all such sections.
+    """
     binds = [
         (section in frontends, line.at, *host_and_port(address))
         for section in sections

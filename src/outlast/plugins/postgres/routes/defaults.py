@@ -78,13 +78,13 @@ PGBOUNCER: Final = DefaultsTable(
 
 
 def rendered_pgbouncer(spec: ClusterSpec, service: ServiceSpec) -> list[RenderedSettings]:
-    """Return the settings of a PgBouncer."""
+    """Return the settings with which a lab runs PgBouncer, for comparison with PgBouncer's defaults."""
     section = pgbouncer_config(spec, service, "").partition("[pgbouncer]")[2]
     return [RenderedSettings(PGBOUNCER, assignments(section), PGBOUNCER_SECTION.of(spec))]
 
 
 def rendered_haproxy(spec: ClusterSpec, service: ServiceSpec) -> list[RenderedSettings]:
-    """Return the settings of an HAProxy."""
+    """Return the settings with which a lab runs HAProxy, for comparison with HAProxy's defaults."""
     conf = config_text(spec, service, dict.fromkeys((Role.PRIMARY, Role.STANDBY)), metrics=False)
     usual = asdict(HaproxySpec())
     changed = [name for name, value in asdict(HAPROXY_SECTION.of(spec)).items() if value != usual[name]]

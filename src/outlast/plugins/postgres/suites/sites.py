@@ -1,4 +1,4 @@
-"""Suite ``sites``: tests for clusters that span several sites. See docs/guides/scenarios.md.
+"""Suite ``sites``: tests for clusters that span several data centres. See docs/guides/scenarios.md.
 
 The suite pairs each of its drills with a layout or setting that makes the drill fail.
 """
@@ -71,7 +71,10 @@ async def _commit_latency(stage: Stage) -> Sequence[Finding]:
 
 
 async def _read_at(stage: Stage, kind: str) -> str:
-    """Return the node that serves a read through a route from inside the lab, or the error message."""
+    """Run a read from a lab host, and return the name of the node that served it, or else the error message.
+
+    ``kind`` selects how the client connects: ``libpq`` or ``haproxy``.
+    """
     host, psql = stage.cluster.lab.hosts[_A], postgres_of(stage.cluster.spec).program("psql")
     argv = [psql, "-XAtc", f"SHOW {NODE_SETTING}", route(stage.cluster, kind, Role.STANDBY).dsn]
     client = Program("psql", argv, "log/psql.log", {"PGPASSFILE": str(host.folder / PASSFILE)}, POSTGRES_UID)

@@ -92,13 +92,13 @@ class Replication:
     def connect(self, standby: VirtualServer) -> None:
         """Start streaming from the standby's upstream server, if the standby can reach and follow it."""
         if source := self._source(standby):
-            # A slot allows only one connection, so the source must have dropped any earlier one.
+            # Remove the standby's earlier stream, because a replication slot allows only one connection.
             self.streams = [stream for stream in self.streams if stream.standby is not standby]
             self.streams.append(Stream(source, standby, source.process, standby.process, standby.lsn))
             self._failing.pop(standby.name, None)
 
     def refresh(self) -> None:
-        """Stall, resume, end and begin connections after a change."""
+        """Stall, resume, close or open replication connections to match the current state of servers and network."""
         for stream in self.streams:
             self._refresh_stream(stream)
         self.streams = [stream for stream in self.streams if stream.is_sending or stream.is_receiving]
@@ -172,6 +172,6 @@ class Replication:
 
 
 def _can_follow(standby: VirtualServer, source: VirtualServer) -> bool:
-    """Whether the source's WAL continues the standby's."""
+    """Whether the standby can stream from the source: its WAL is a prefix of the source's, on no later timeline."""
     is_ancestor = standby.lsn <= min(source.lsn, standby.branch.shared_with(source.branch))
     return is_ancestor and standby.branch.timeline <= source.branch.timeline

@@ -3,4 +3,4 @@
 from typing import Final
 
 CDC: Final = "cdc"
-"""The name of the workload, which is also the function name of its writes in the history."""
+"""The name of the workload. The history also uses it as the operation name (``f``) of the workload's writes."""

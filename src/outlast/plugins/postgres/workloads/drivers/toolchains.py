@@ -1,4 +1,6 @@
-"""Builds the kit's programs with the compilers and libraries of this machine. Nothing is downloaded.
+"""Builds the test program for each PostgreSQL driver with this machine's compilers and libraries.
+
+Nothing is downloaded.
 
 Libraries are looked up in CLASSPATH, GOPATH and NODE_PATH first, then where Debian and npm install them.
 """
