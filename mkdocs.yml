@@ -25,35 +25,36 @@ nav:
       - Outlast: index.md
       - install.md
       - tutorial/first-drill.md
-      - tutorial/your-application.md
       - tutorial/your-cluster.md
+      - tutorial/your-application.md
       - tutorial/your-ci.md
-  - Your files:
+  - Start with what you have:
+      - guides/loose-files.md
+      - guides/collect.md
+      - guides/in-place.md
+      - guides/compose.md
+      - guides/cloudnative-pg.md
+      - guides/assess-your-application.md
+  - Your configuration:
       - guides/assess.md
       - guides/review.md
       - guides/manifests.md
       - guides/your-files.md
-      - guides/loose-files.md
-      - guides/collect.md
       - guides/versions.md
       - guides/import-and-export.md
   - Your application:
-      - guides/assess-your-application.md
       - guides/test-your-application.md
       - guides/pytest.md
       - guides/driver-settings.md
   - Your running cluster:
       - guides/existing-cluster.md
-      - guides/compose.md
-      - guides/cloudnative-pg.md
-      - guides/in-place.md
       - guides/kubernetes.md
+      - guides/monitoring.md
   - More guides:
       - guides/ready-made-labs.md
       - guides/write-a-drill.md
       - guides/failure-rates.md
       - guides/soak.md
-      - guides/monitoring.md
       - guides/scenarios.md
       - guides/check-a-history.md
       - guides/troubleshooting.md
@@ -96,6 +97,7 @@ nav:
       - reference/limits-and-formats.md
       - reference/glossary.md
       - reference/benchmarks.md
+      - upgrading.md
       - CHANGELOG.md
   - Contributing:
       - CONTRIBUTING.md

@@ -83,12 +83,9 @@ def test_a_guide_works(name: str, tmp_path: Path) -> None:
 @pytest.mark.lab
 @pytest.mark.slow
 @pytest.mark.usefixtures("_labs_removed")
-@needs("haproxy")
 def test_the_readme_works(tmp_path: Path) -> None:
-    """The sample configuration stands in for the reader's. It is unsafe, so its assessment fails."""
-    shutil.copytree(ROOT / "tests/support/stacks/patroni-loose", tmp_path, dirs_exist_ok=True)
-    reader = ManualReader(tmp_path, {"assessment.html": "assessment.html  # exits with 1"})
-    reader.follow(examples(README))
+    shutil.copy(ROOT / "examples/patroni/patroni.yml", tmp_path)
+    ManualReader(tmp_path).follow(examples(README))
     (store,) = runs_folder().glob("*-assess-*")
     assessment = outlast("report", str(store), "--json").json
     assert [warning for warning in assessment["warnings"] if "translated" in warning] == []
@@ -102,8 +99,9 @@ def test_the_readme_works(tmp_path: Path) -> None:
 def test_the_tutorials_work_in_a_clean_clone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("OUTLAST_CACHE", str(tmp_path / "cache"))
     clone = clean_clone(tmp_path)
+    assessment = {"~/.local/state/outlast/runs/RUN": f"{runs_folder()}/*-assess-*"}
     for page in TUTORIALS:
-        ManualReader(clone, programs=clone / ".venv/bin").follow(examples(page), in_clone=True)
+        ManualReader(clone, assessment, clone / ".venv/bin").follow(examples(page), in_clone=True)
 
 
 @pytest.mark.lab

@@ -33,13 +33,13 @@ README = ROOT / "README.md"
 INSTALL = ROOT / "docs/install.md"
 TUTORIALS = tuple(
     ROOT / f"docs/tutorial/{name}.md"
-    for name in ("first-drill", "your-application", "your-cluster", "your-ci")
+    for name in ("first-drill", "your-cluster", "your-application", "your-ci")
 )
 GUIDES = {page.stem: page for page in sorted((ROOT / "docs/guides").glob("*.md"))}
 PAGES = (README, INSTALL, *TUTORIALS, *GUIDES.values())
 
 NOT_RUN = {
-    "outlast drill primary-partition --set sync=off -- python manage.py": "it needs the reader's project",
+    "outlast assess staging --in-place": "it needs hosts to break; tests/real/test_in_place.py runs it",
     "outlast drill primary-power-off --http": "it needs the reader's project; tests/drills tests --http",
     "outlast drill primary-power-off --setup": "it needs the reader's project; tests/drills tests --setup",
     "outlast assess managed --rto": "it needs the reader's project; tests/drills/test_assess_program.py tests it",
@@ -48,7 +48,6 @@ NOT_RUN = {
     "outlast assess cluster.yaml --kubernetes": "it needs an operator; tests/kubernetes runs it with one",
     "outlast assess orders --in-place": "it needs an operator; tests/kubernetes runs it with one",
     "outlast install keepalived": "it needs apt's package lists, and would change the shared cache",
-    "outlast install postgresql-common": "it needs apt's package lists, and would change the shared cache",
     "outlast assess my-cluster --bin": "it needs the reader's builds; tests/unit/stack/test_versions.py tests --bin",
     "outlast drill by-hand": "it waits for someone to break the cluster; tests/drills/test_attached.py tests it",
 }
