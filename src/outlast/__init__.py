@@ -14,7 +14,7 @@ from importlib import import_module
 
 from outlast.moved import MovedModuleFinder
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 
 _OFFERED = {
     "assess": "outlast.api.assessing",

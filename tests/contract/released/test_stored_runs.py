@@ -24,6 +24,8 @@ RUNS = {
     "20261226T105328Z-soak-36e6": {"verdict": "pass", "drill": "soak"},
     "20261227T075812Z-switchover-8601": {"verdict": "pass", "acked_lost": 0},
     "20261227T075834Z-primary-partition-3f87": {"verdict": "fail", "acked": 848, "acked_lost": 92},
+    "20261231T084450Z-primary-power-off-6388": {"verdict": "pass", "acked": 830, "acked_lost": 0},
+    "20261231T084708Z-primary-partition-ffef": {"verdict": "fail", "acked_lost": 34},  # of a program
 }
 """The results that the release reported when it stored each run."""
 MATRIX, CAMPAIGN = "20261226T084138Z-matrix-9e20", "20261226T090134Z-campaign-ffa7"
@@ -32,6 +34,7 @@ STORED = RUNS | {
     CAMPAIGN: {"verdict": "pass"},
     "20261227T075946Z-campaign-2669": {"verdict": "pass"},
     "20261227T082042Z-assess-e747": {"verdict": "fail", "duration_s": 183.3},
+    "20261231T080934Z-assess-e19e": {"verdict": "fail"},  # of files as written
 }
 CODES = {"pass": 0, "fail": 1}
 
@@ -45,6 +48,7 @@ def _as_the_releases_left_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
         ("0.1.0/suite-and-soak", "holdfast"),
         ("0.2.0/runs", "outlast"),
         ("0.6.0/runs", "outlast"),
+        ("0.7.0/runs", "outlast"),
     ):
         with tarfile.open(RELEASED / f"{archive}.tar.gz") as packed:
             packed.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
