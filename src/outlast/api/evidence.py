@@ -29,7 +29,7 @@ POLL_S: Final = 0.2
 
 
 def figures(recordings: Sequence[Recording]) -> list[tuple[str, object]]:
-    """Return the results of the checked recordings as test properties, which pytest writes to its JUnit file.
+    """Return the results of the checked workload recordings as properties for pytest's JUnit file.
 
     The values are strings, because pytest-xdist can send only plain values from its workers.
     """
@@ -62,7 +62,7 @@ def keep(cluster: OwnCluster, test: str, where: Path | None, injected: int, reco
         where: The user's directory for evidence, into which the checked histories are copied too. With None,
             the evidence goes to Outlast's runs directory, which already holds the histories.
         injected: The number of faults that were injected before this test. They are left out.
-        recordings: The number of recordings that were made before this test. They are left out.
+        recordings: The number of workload recordings that were made before this test. They are left out.
     """
     name = re.sub(r"[^A-Za-z0-9]+", "-", test).strip("-")[-NAME_MAX:]
     lines = [f"cluster   {cluster.name}: {cluster.spec.system}, {len(cluster.spec.nodes)} nodes, "

@@ -39,9 +39,9 @@ _NAMED: Final[Mapping[tuple[str, str], str]] = {
     ("", "lab"): "labs",
     ("", "system"): "presets",
 }
-"""Maps (command, parameter) to the ``outlast ls`` kind whose names the shell offers as completions.
+"""Maps (command, parameter) to a KIND of ``outlast ls KIND``. The shell completes the parameter with those names.
 
-The command "" matches every command.
+An entry whose command is "" applies to every command.
 """
 
 _START_CLUSTERS: Final = (

@@ -24,8 +24,8 @@ READER_GONE: Final = 141
 COLLECT_AFTER: Final = (20_000, 20, 20)
 """The garbage collector's thresholds.
 
-They are raised because imports create few cycles, and the default thresholds cost a tenth of a small command's
-time.
+They are higher than Python's defaults, with which garbage collection takes a tenth of a small command's time. That
+work is mostly wasted, because imports create few reference cycles.
 """
 
 COMMON: Final = ("assess", "drill", "suite", "report", "ls", "show", "up", "status", "psql", "down", "doctor")
@@ -40,7 +40,7 @@ FIRST_STEPS: Final = (
     ("outlast assess -- python app.py", "Your application"),
     ("outlast drill primary-power-off", "Nothing yet: watch a failover"),
 )
-"""A first command for each thing that a new user may have."""
+"""The "Get started" section of ``--help``: pairs of a first command and the input that the user needs for it."""
 
 ALIASES: Final = {"list": "status", "ps": "status", "reinit": "reseed", "edit-config": "set"}
 """The names that patronictl and Docker Compose use for the same commands."""
@@ -180,11 +180,11 @@ def run(arguments: list[str], command: click.Command = outlast_command, program:
         os.close(nowhere)
         return READER_GONE
     except (Exception, KeyboardInterrupt) as error:  # noqa: BLE001 - the last resort
-        from outlast.cli.failure import tell  # here: most commands end well
+        from outlast.cli.failure import tell  # imported late, because most commands do not fail
 
         return tell(error, arguments)
     finally:
-        _warn_of_former_names(program)  # last, because -q and --log-format have been parsed by now
+        _warn_of_former_names(program)  # done last, so that -q and --log-format apply to the warnings
     return result if isinstance(result, int) else 0
 
 

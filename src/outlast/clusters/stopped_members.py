@@ -1,4 +1,4 @@
-"""The operator action ``start``, which starts the missing processes on a host that is powered on."""
+"""Starts the stopped processes on a powered-on host, and records that as the manual intervention ``start``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The symbolic target for the host of the clients' entry point."""
+"""The name of the fault target that means "the host that holds the address to which clients first connect"."""
 
 from __future__ import annotations
 

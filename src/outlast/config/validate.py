@@ -97,7 +97,7 @@ def _model_at(kind: type, path: Path) -> type | None:
         if isinstance(part, int) or here is None:
             continue
         field = settings_of(here).get(part)
-        if field is None:  # a name that the user chose, as in workload.NAME
+        if field is None:  # the key is a name that the user chose, as in workload.NAME
             continue
         here = next(_models_in(field.annotation), None)
     return here

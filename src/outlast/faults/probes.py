@@ -39,5 +39,5 @@ async def pause_ended(host: Host, pids: Collection[int], what: str) -> End | Non
 
 
 def power_ended(host: Host) -> End | None:
-    """Report that a power-off ended early (``LEAKED``) if the host is on again. Otherwise return None."""
+    """Return a ``LEAKED`` ending (the power-off ended too early) if the host is on again, and otherwise None."""
     return End(Ending.LEAKED, f"{host.name} is powered on again") if host.is_on else None

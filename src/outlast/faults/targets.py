@@ -22,7 +22,7 @@ async def resolve(target: str, cluster: Cluster, rng: random.Random) -> tuple[st
 
     Args:
         target: One target, or several separated by commas.
-        rng: Makes the choice when several hosts qualify.
+        rng: The random generator that picks hosts when several qualify.
 
     Raises:
         ConfigError: A name is neither a symbolic target nor a host in the lab.
@@ -91,7 +91,7 @@ async def _resolve_one(
         node for node in view.nodes if node.role in (Role.STANDBY, Role.READ_ONLY) and node.name not in taken
     ]
     # Prefer healthy standbys, then reachable ones, so that a standby that is already down is the last choice.
-    # The second step matters because no standby counts as healthy while there is no primary.
+    # Reachability matters because no standby counts as healthy while there is no primary.
     up = [node for node in standbys if node.state != "unreachable"]
     standbys = [node for node in standbys if node.healthy] or up or standbys
     if target == "sync-standby":
@@ -100,7 +100,11 @@ async def _resolve_one(
 
 
 def check_link_target(target: str, params: Mapping[str, JSON]) -> None:
-    """Raise ConfigError if the target is a link, and the fault has no ``peers`` parameter or has already set it."""
+    """Raise ConfigError if a fault cannot be applied to a ``link:a-b`` target. Other targets always pass.
+
+    The link determines the fault's ``peers`` parameter. The fault must therefore have that parameter, and it must
+    still be "all".
+    """
     if not target.startswith(LINK):
         return
     if "peers" not in params:

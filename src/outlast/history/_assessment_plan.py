@@ -13,11 +13,12 @@ class PlannedFailure:
 
     Attributes:
         limit_s: The longest downtime that passes.
-        after_healing: Whether the scenario's faults are healed on schedule, so that the limit counts from the
+        after_healing: Whether the scenario's faults are healed at fixed times. If so, ``limit_s`` counts from the
             healing.
         expected_s: How long the scenario's lab is expected to run.
         accepted: Whether the user accepts this failure with ``--accept``.
-        remaining_risk: Why the scenario's downtime would not fail the assessment, or "".
+        remaining_risk: Why this scenario's downtime is unavoidable, and so would not fail the assessment. It is ""
+            if the downtime counts as usual.
     """
 
     name: str
@@ -35,7 +36,8 @@ class AssessmentPlan:
 
     Attributes:
         place: Where the failures would be injected, or "" if they would be injected in labs.
-        excluded: The scenarios that cannot run and thereby rule out a pass, each with what is needed to run it.
+        excluded: The scenarios that cannot run, each with what is needed to run it. If there are any, the
+            assessment cannot pass.
         caveat: What may stop the assessment before it has run every scenario, or "".
     """
 

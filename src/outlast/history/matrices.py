@@ -1,4 +1,7 @@
-"""Stores a matrix as one document. Its runs are stored separately."""
+"""Stores the results of a matrix, which runs drills on several systems and profiles, as one JSON document.
+
+The individual runs are stored separately.
+"""
 
 from __future__ import annotations
 

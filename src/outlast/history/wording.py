@@ -6,7 +6,11 @@ from collections.abc import Sequence
 
 
 def plural(count: float, noun: str, nouns: str = "") -> str:
-    """Return ``1 write`` or ``2,410 writes``. Pass ``nouns`` for an irregular plural, or if a verb must agree."""
+    """Return ``1 write`` or ``2,410 writes``.
+
+    Args:
+        nouns: The plural form, if adding "s" is wrong: an irregular plural, or a phrase with a verb ("nodes are").
+    """
     return f"{count:,} {noun if count == 1 else nouns or noun + 's'}"
 
 

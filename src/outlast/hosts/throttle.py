@@ -1,9 +1,9 @@
 """Throttles a host's disk, by setting limits on its loop device in the kernel's block I/O controller.
 
-A limit belongs to the device number. The limit remains after the device is detached, and applies to the next
-file that is attached there. Three things guard against stale limits: the device is recorded in the lab's
-directory before it gets a limit, destroying the lab removes the recorded limits, and every device that is
-attached for a lab is first cleared of limits left by other labs.
+A limit belongs to the device number. The limit remains after the device is detached, and applies to the next file
+that is attached there. Three things guard against stale limits. First, a device is recorded in the lab's directory
+before it gets a limit. Second, destroying the lab removes the recorded limits. Third, when a device is attached for
+a lab, any limits left by other labs are cleared.
 
 In cgroup v1, limits are not inherited, so they are set both on the root group, which holds the kernel
 threads, and on the host's group. In cgroup v2, they are inherited but the root group cannot have any, so they

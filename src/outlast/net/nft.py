@@ -47,7 +47,8 @@ _TCP: Final = b"\x06"
 _ICMPV6: Final = b"\x3a"
 _FLAG_FIN, _FLAG_PSH = 0x01, 0x08
 _PLAIN_ACK_BYTES_MAX: Final = 80  # 20 for the IP header, 20 for the TCP header, 40 for TCP options
-# "HFDP" in ASCII; the mark is cleared when a packet leaves its namespace
+# The packet mark that identifies the copies made by ``duplicate`` ("HFDP" in ASCII). The kernel clears the mark
+# when a packet leaves its network namespace.
 _MARK_OF_DUPLICATE: Final = 0x48464450
 _QUEUE_BYPASS: Final = 1
 _LOOKUP_INVERTED: Final = 1
@@ -238,7 +239,10 @@ def is_original() -> list[Expression]:
 
 
 def crosses_cable(*, comes: bool) -> list[Expression]:
-    """Match packets that arrive on (if ``comes``) or leave by a device other than loopback."""
+    """Match packets that use a device other than loopback.
+
+    The input device is tested if ``comes`` is true, and the output device otherwise.
+    """
     return [_meta(_META_IIF if comes else _META_OIF), _compare(_NOT_EQUAL, struct.pack("=I", 1))]
 
 
@@ -281,7 +285,7 @@ def duplicate(device_index: int) -> list[Expression]:
 
 
 def queue(queue: int, *, native: bool) -> list[Expression]:
-    """Pass the packet to the program that serves a queue, or accept it if no program does.
+    """Pass the packet to the program that reads this netfilter queue. If there is no such program, accept it.
 
     Args:
         native: True to use the nftables queue expression. False to use the iptables NFQUEUE target, for

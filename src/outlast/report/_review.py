@@ -1,4 +1,4 @@
-"""Formats the configuration review of the user's files, for a terminal and for the other reports."""
+"""Formats the review of the user's configuration files, for a terminal and for use in other reports."""
 
 from __future__ import annotations
 

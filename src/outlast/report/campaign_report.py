@@ -1,7 +1,7 @@
 """The report of a campaign: each cell's failure rate, kinds of failure and downtime, and how the cells differ.
 
-A cell is the set of runs with the same settings. The report is computed only from the campaign's stored
-summary of each run, which takes less than a second for 10,000 runs.
+A cell is the set of runs with the same settings. The report is computed only from the summary of each run that the
+campaign has stored. That takes less than a second for 10,000 runs.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ def _result(run: CampaignRun) -> str:
 
 @dataclass(frozen=True, slots=True)
 class OutageSpread:
-    """The distribution of downtime over a cell's runs, in seconds.
+    """The distribution of downtime, in seconds, over the runs that have the same settings.
 
     Attributes:
         quantiles: The quantiles, keyed by the names in ``SHARES``.
@@ -106,11 +106,11 @@ class CampaignCell:
 
     Attributes:
         counted: The number of runs that passed or failed. The others are inconclusive.
-        repeated: The number of runs that were retried. Only the last attempt counts, so the failure rate does
-            not include a time limit that an earlier attempt missed.
+        repeated: The number of runs that were retried. Only a run's last attempt counts. If an earlier attempt
+            exceeded a time limit, that does not raise the failure rate.
         skipped: Why the drill cannot run with these settings, or "" if it can.
         reused: The number of runs on a reused lab.
-        fast_forward: Whether failure detection was skipped in any of the runs.
+        fast_forward: Whether any run was fast-forwarded, which skips the wait for the cluster to detect a failure.
     """
 
     settings: str
@@ -152,7 +152,10 @@ class CampaignCell:
 
 @dataclass(frozen=True, slots=True)
 class CellDifference(Documented):
-    """Compares a cell's failure rate and downtime with those of ``base``, the first cell of the same drill."""
+    """Compares the failure rate and downtime of two cells (groups of runs with the same settings).
+
+    ``base`` names the reference: the first cell of the same drill that has a run that passed or failed.
+    """
 
     settings: str
     base: str
@@ -165,8 +168,9 @@ class CampaignReport:
     """The report of a campaign, which may still be running.
 
     Attributes:
-        first_bad: The settings at which each drill started to fail, in the order of cells that the user
-            specified. A drill is omitted if it never failed, or if it already failed in its first cell.
+        first_bad: For each drill, the settings of its first cell (group of runs with the same settings) that has a
+            failed run. Cells are in the order that the user specified. A drill is omitted if it never failed, or if
+            it already failed in its first cell.
     """
 
     drill: str
@@ -183,7 +187,7 @@ class CampaignReport:
 
     @property
     def fast_forward_lines(self) -> tuple[str, ...]:
-        """A warning if failure detection was skipped in any run, or else ()."""
+        """A warning if any run skipped the wait for the cluster to detect a failure, or else ()."""
         return (SKIPPED_DETECTION,) if any(cell.fast_forward for cell in self.cells) else ()
 
     def to_document(self) -> dict[str, JSON]:

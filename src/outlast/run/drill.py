@@ -1,4 +1,4 @@
-"""Runs a drill in the run loop. The faults come from its timeline, from a user's test, or from manual action."""
+"""Runs a drill. The faults come from its timeline, from a user's test, or from the user breaking things by hand."""
 
 from __future__ import annotations
 
@@ -51,8 +51,9 @@ async def run_drill(
 
     Args:
         injector: Looks up a fault by name. Tests use it to supply a deliberately broken fault.
-        nemesis: Lets the caller inject faults in place of the timeline, and end the workload early. If the
-            system has no cluster manager, the caller must then also run the simulated operator.
+        nemesis: Lets the caller inject faults in place of the timeline, and end the workload early. If the system
+            has no cluster manager, the caller must then also run the simulated human operator, who performs the
+            failovers.
 
     Raises:
         ClusterError: The cluster is not healthy at the start, or the workload gets no acknowledgement. See
@@ -94,9 +95,9 @@ async def outlast_outage(
     Args:
         usual_s: The downtime that the system's timing model allows. It is used for an outage checker that has
             no limit.
-        watch: The overload monitor. On an overloaded machine, the wait is extended by the delay that the
-            overload can explain. Without the extension, the outage would be recorded as never ending, which
-            is a failure.
+        watch: The monitor that detects whether this machine is overloaded. On an overloaded machine, the wait is
+            extended by the delay that the overload can explain. Without the extension, the outage would be recorded
+            as never ending, which is a failure.
     """
     healed = [fault.healed_ns for fault in faults if fault.healed_ns is not None]
     healed += [now_ns() for fault in faults if fault.permanent]
@@ -106,7 +107,7 @@ async def outlast_outage(
 
 
 class _DrillDriver(RunDriver):
-    """Starts a drill's workloads and runs its nemesis."""
+    """Starts a drill's workloads and runs its nemesis, the object that injects the faults."""
 
     def __init__(
         self, subject: ClusterSubject, manual: ManualNemesis | None, injector: Callable[[str], Fault]
@@ -114,7 +115,7 @@ class _DrillDriver(RunDriver):
         self._subject = subject
         self._drill = subject.prepared.drill
         self._say = subject.request.say
-        self._acts: list[JSON] = []  # the operator's actions, on a system without a manager
+        self._acts: list[JSON] = []  # the simulated operator's actions, if there is no cluster manager
         self._resources = ResourceWatch(subject.cluster)
         self._processes = ProcessWatch(subject.cluster)
         self._injector = injector
@@ -197,7 +198,11 @@ class _DrillDriver(RunDriver):
     def _nemesis_for(
         self, manual: ManualNemesis | None, injector: Callable[[str], Fault]
     ) -> Nemesis | ManualNemesis | Bystander:
-        """Return the nemesis for the source of the faults: the caller, manual action, or the drill's timeline."""
+        """Return the object that is in charge of the faults during the run.
+
+        This is ``manual`` if the caller injects the faults. If the user breaks things by hand, it is a
+        ``Bystander``, which only watches. Otherwise it is a ``Nemesis``, which follows the drill's timeline.
+        """
         subject = self._subject
         cluster, plan, observer = subject.cluster, subject.prepared.plan, subject.observer
         if manual is not None:
@@ -230,7 +235,7 @@ class _DrillDriver(RunDriver):
         return contextlib.nullcontext()
 
     def _note_act(self, act: str) -> None:
-        """Record and report what the operator does."""
+        """Record and report an action of the simulated human operator."""
         self._acts.append(f"{seconds_between(self._subject.start.began_ns, now_ns()):.1f} s: {act}")
         self._say(act)
 

@@ -1,4 +1,4 @@
-"""Message handlers for candidates and pre-candidates, which count votes or yield to the term's leader."""
+"""Message handlers for candidates and pre-candidates. They count votes, and step down when a leader appears."""
 
 from __future__ import annotations
 

@@ -56,7 +56,9 @@ def config_change_allowed(raft: Raft, change: ConfigChange) -> bool:
 
 
 def name_stores(raft: Raft) -> None:
-    """Propose a membership change that records the store ids (data directory ids) that the configuration lacks.
+    """Propose a membership change that records the store id of each member that has none recorded.
+
+    A store id identifies a member's data directory.
 
     Nothing is proposed until every member without a recorded store id has reported its id. In a new cluster,
     the change is the leader's second entry. A cluster that an older version created gets the entry when its
@@ -92,7 +94,10 @@ def broadcast_heartbeat(raft: Raft, context: bytes) -> None:
 
 
 def _check_quorum(raft: Raft, _message: Message) -> None:
-    """Step down if no majority has responded for an election timeout, since another leader may exist (thesis §6.2)."""
+    """Step down if no majority has responded for an election timeout.
+
+    Another leader may exist by then (Ongaro's Raft thesis, §6.2).
+    """
     heard = {node: progress.active or node == raft.id for node, progress in raft.progress.items()}
     if raft.config.vote(heard) != VoteResult.WON:
         raft.become_follower(raft.term, NOBODY)
@@ -177,7 +182,7 @@ def _append_accepted(raft: Raft, message: Message) -> None:
 
 
 def _unreachable(raft: Raft, message: Message) -> None:
-    """Go back to probing, because the transport lost a message and the appends in flight may be lost too."""
+    """Stop pipelining appends to a follower after the network lost a message, as those in flight may be lost too."""
     progress = raft.progress.get(message.sender)
     if progress is not None and progress.state == ProgressState.REPLICATE:
         progress.probe()

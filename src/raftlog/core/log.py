@@ -16,7 +16,10 @@ from raftlog.core.storage import NO_LIMIT, Storage, limit_bytes
 from raftlog.core.types import Entry, EntryKind, LogCompacted, SnapshotPoint
 
 APPLYING_MAX: Final = 2_000
-"""The maximum number of committed entries in one Ready. It is limited because applying them delays heartbeats."""
+"""The maximum number of committed entries in one ``Ready``, the batch of work that the core hands to its caller.
+
+It is limited because applying the entries delays heartbeats.
+"""
 
 
 class RaftLog:
@@ -24,7 +27,7 @@ class RaftLog:
 
     Args:
         storage: The part of the log that is on disk.
-        applying_bytes_max: The limit on the data of the committed entries in one Ready.
+        applying_bytes_max: The limit on the total payload of the entries that one call of ``to_apply`` returns.
     """
 
     def __init__(self, storage: Storage, applying_bytes_max: int = NO_LIMIT) -> None:
@@ -148,8 +151,8 @@ class RaftLog:
     def last_at_or_below_term(self, index: int, term: int) -> tuple[int, int]:
         """Return the index and term of the last entry at or before ``index`` whose term is at most ``term``.
 
-        The returned term is 0 if it is unknown. The logs cannot match at an entry with a later term, so
-        probing can skip entire terms (Raft §5.3, last paragraphs).
+        The returned term is 0 if it is unknown. The logs cannot match at an entry with a later term, so the search
+        for the last matching entry can skip entire terms (Raft §5.3, last paragraphs).
         """
         while index > 0:
             try:
@@ -209,7 +212,10 @@ class RaftLog:
         return self.applied < self.committed and self.pending is None and not self.paused
 
     def unapplied_config_change(self) -> bool:
-        """Return whether a membership change is committed but not applied, which forbids campaigning (thesis §4.1)."""
+        """Return whether a membership change is committed but not yet applied.
+
+        A node must not start an election in that state (Ongaro's Raft thesis, §4.1).
+        """
         low = self.applied + 1
         while low <= self.committed:
             page = self.entries(low, self.committed + 1, 1 << 20)

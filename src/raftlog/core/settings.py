@@ -17,11 +17,12 @@ class Settings:
             between election_ticks and 2 × election_ticks − 1 ticks.
         append_bytes_max: The limit on the payload of one APPEND. A larger entry is sent alone.
         inflight_max: The limit on the number of unacknowledged APPENDs to one follower.
-        inflight_bytes_max: The limit on their total payload, or 0 for no limit.
+        inflight_bytes_max: The limit on the total payload of the unacknowledged APPENDs to one follower, or 0 for
+            no limit.
         uncommitted_bytes_max: The limit on the leader's uncommitted payload, or 0 for no limit. Further
             proposals are dropped.
         applied: The last index that the caller has already applied.
-        store: The id of this node's data directory, or "" if members are not identified by it.
+        store: The id of this node's data directory, or "" if the cluster does not identify its members by such ids.
     """
 
     node: int
@@ -41,8 +42,8 @@ class Settings:
     eager_commit: bool = True
     """Whether the leader sends each new commit index to the followers at once.
 
-    If this is off, the followers learn the index from the next append or heartbeat, which halves the number
-    of messages.
+    If this is off, the followers learn the index from the next append or heartbeat. That halves the number of
+    messages.
     """
 
 

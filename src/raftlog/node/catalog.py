@@ -1,9 +1,9 @@
 """The topic catalog. Shard 0 decides which topics exist, and every other shard copies that into its own log.
 
-Every change increments the catalog's version. When a shard's leader sees a newer version in its local replica
-of shard 0, it proposes the difference, which applies only to the version from which it was computed. A
-shard's catalog therefore only moves forward, whichever node leads it, and a change that a crash interrupts
-needs no recovery.
+Every change increments the catalog's version. When a shard's leader sees a newer version in its local replica of
+shard 0, it proposes the difference to its own shard. That proposal takes effect only if the shard still has the
+version from which the difference was computed. A shard's catalog therefore only moves forward, whichever node leads
+it, and a change that a crash interrupts needs no recovery.
 
 A change is acknowledged to the client once every shard has it. A topic is created only after every shard has
 applied the earlier deletions, so a message for a new topic never reaches a deleted topic of the same name.
@@ -45,7 +45,7 @@ class Catalog:
         self._proposing: set[Shard] = set()
 
     def tick(self) -> None:
-        """Propose the latest catalog changes in each shard that this node leads and that lacks them."""
+        """Propose the missing catalog changes to each shard that this node leads and whose catalog is out of date."""
         for shard in self._copies:
             is_behind = shard.machine.catalog_version < self._source.catalog_version
             if is_behind and shard.core.leads and shard not in self._proposing:
@@ -96,7 +96,8 @@ class Catalog:
             ready_loop.forward(command)
             while outcomes[command] is None and time.monotonic() < deadline:
                 await asyncio.sleep(_POLL_S)
-                # After a change of term, either the new leader has the command or it is probably lost.
+                # After a change of Raft term, either the new leader has the command or it is probably lost. So
+                # catch up once more, and then stop waiting.
                 is_last_chance = core.term != term
                 await self.catch_up(deadline - time.monotonic())
                 if is_last_chance:

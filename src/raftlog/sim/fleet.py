@@ -50,7 +50,7 @@ class FleetPlan:
     Attributes:
         placement: "cells" keeps a shard within one cell, which is a fixed set with one node in each zone.
             "scattered" picks random nodes in three different zones. "blind" picks any three nodes.
-        batched: Whether the shards of a node share packets and syncs.
+        batched: Whether the shards of a node share network packets and disk syncs.
     """
 
     nodes: int = 1_000
@@ -111,7 +111,7 @@ class FleetNode:
 
 
 class Fleet:
-    """One run with a fixed seed. It takes about 50 µs of real time per replica and tick."""
+    """One simulation of a fleet, with a fixed seed. It takes about 50 µs of real time per replica and tick."""
 
     def __init__(self, plan: FleetPlan, seed: int) -> None:
         self._plan, self._rng = plan, random.Random(seed)
@@ -164,7 +164,10 @@ class Fleet:
         )
 
     def _until_led(self) -> float | None:
-        """Run until exactly the shards with a majority have a leader. Return the time taken, or None on timeout."""
+        """Run until every shard that has a majority of its replicas has a leader, and no other shard does.
+
+        Return the time taken, or None on timeout.
+        """
         viable = {
             shard
             for shard, voters in enumerate(self._voters)
@@ -232,7 +235,7 @@ class Fleet:
             self._at(arrival_s[to], to, packet)
 
     def _drive(self, shard: int, core: RawNode, storage: MemoryStorage, out: dict[int, Packet]) -> int:
-        """Process a replica's Ready until it has no more work, and return the number of syncs that it needs."""
+        """Process a replica's pending work (its ``Ready`` batches), and return the number of disk syncs needed."""
         syncs = 0
         while core.has_ready():
             ready = core.ready()

@@ -79,7 +79,7 @@ class SegmentFiles:
         self._allocated += GROW_BYTES
 
     def seal(self, path: Path, end: int) -> None:
-        """Truncate a segment from an earlier process at byte ``end``, and sync it. Raises OSError."""
+        """Truncate a segment that was written before a restart at byte ``end``, and sync it. Raises OSError."""
         with path.open("r+b") as file:
             file.truncate(end)
             if self._sync:

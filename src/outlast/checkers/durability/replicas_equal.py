@@ -29,9 +29,9 @@ class ReplicasEqual:
     def check(self, history: History, deadline: int) -> Finding:
         """Report whether all nodes have the same data. O(nodes · tables).
 
-        The verdict is ``unknown`` without a final read. It is ``invalid`` if the cluster has a single node or
-        no tables, or if nothing was acknowledged. A node that is not expected back is compared only if it was
-        read.
+        The verdict is ``unknown`` if the nodes' data was not read at the end of the run. It is ``invalid`` if the
+        cluster has a single node or no tables, or if nothing was acknowledged. A node that may stay down, for
+        example because its fault is never healed, is compared only if it was read.
         """
         final = history.final
         if final is None:
@@ -105,8 +105,8 @@ def _observed(history: History, final: FinalRead) -> set[str]:
 def _absent(history: History, final: FinalRead) -> list[str]:
     """Return the nodes that should have been read but were not.
 
-    These are the nodes that the final read lists as missing, and any other unread node that is the primary or
-    was observed during the run and is expected back.
+    The result starts with the nodes in ``final.missing``. It adds the primary if that was not read. It also adds
+    each unread node that was observed during the run, unless the node was removed or a fault may leave it down.
     """
     seen = _observed(history, final) - excused_nodes(history.faults)
     read = {content.node for content in final.contents}

@@ -17,7 +17,10 @@ from outlast.history.txn import Txns
 
 _CHUNK_ELEMENTS = 1 << 16
 NOBODY = -1
-"""The placeholder for the writer of an element that was never appended, or the version of an unread append."""
+"""A placeholder for a missing index.
+
+It stands for the writer of an element that was never appended, and for the version of an append that no read saw.
+"""
 INITIAL = -1
 """The placeholder for the version of a read that returned the empty list."""
 ELSEWHERE = -2
@@ -26,14 +29,14 @@ ELSEWHERE = -2
 
 @dataclass(frozen=True, slots=True)
 class AppendIndex:
-    """An index from (key, element) to the micro-operation that appended it.
+    """An index from (key, element) to the micro-operation (one step of a transaction) that appended the element.
 
     Attributes:
         appends: The micro-operations of all appends, in the order of ``codes``.
         codes: The sorted codes of the appends. A code is ``key * span + element - lowest``.
         duplicates: The appends that repeat the key and element of an earlier append.
-        ranks: All elements in ascending order, if their range is too wide for the codes. Each element is then
-            replaced by its index in this array.
+        ranks: None, unless the elements span so wide a range that a code could overflow. In that case it holds the
+            distinct elements in ascending order, and a code uses an element's index here instead of its value.
     """
 
     appends: I64
@@ -78,7 +81,9 @@ def index_appends(txns: Txns) -> AppendIndex:
 
 @dataclass(frozen=True, slots=True)
 class Versions:
-    """The versions of all keys. Each key's versions are adjacent, in order, and without repeated elements.
+    """The versions of all keys. A version is the state of a key's list after one append.
+
+    Each key's versions are adjacent and in order. An element that repeats in a list does not get a second version.
 
     Attributes:
         key: The key of each version.
@@ -91,7 +96,8 @@ class Versions:
         is_prefix: For each entry of ``reads``, whether it is a prefix of the longest list that was read from its
             key.
         first_repeat: For each key, the length of the shortest prefix that contains an element twice.
-        longest: For each key, the read that the order was taken from, or −1.
+        longest: For each key, the read with the most elements, which defines the order. It is −1 if no read saw an
+            element.
     """
 
     key: I64

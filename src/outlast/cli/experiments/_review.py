@@ -71,7 +71,7 @@ def _review_with_input(
             hint="check that the command before the pipe prints a file, as in: "
             "patronictl show-config | outlast assess - patroni.yml --review-only",
         )
-    # The input may contain passwords, and only the owner can read a temporary directory.
+    # The input may contain passwords, so write it into a temporary directory, which only its owner can read.
     with tempfile.TemporaryDirectory(prefix="outlast-") as directory:
         file = Path(directory, "stdin")
         file.write_bytes(content)

@@ -48,7 +48,7 @@ def find_matrix(text: str) -> Path | None:
 
 
 def write_matrix(html_file: str, matrix: MatrixReport) -> None:
-    """Write a matrix's HTML page, and include the runs that are still stored on this machine."""
+    """Write the HTML page of a matrix (drills × systems), including those of its runs that are on this machine."""
     from outlast.report.html import write_matrix_page
 
     stores = [Path(store) for cell in matrix.cells for store in cell.figures.stores]

@@ -1,17 +1,17 @@
 """Generates chaos drills, whose timelines are drawn at random from a seed.
 
 A scenario is a set of weighted choices of faults. The timeline is generated before anything runs, so the same
-scenario, duration, seed and cluster file give the same timeline, whatever the cluster does. Its targets are
-symbolic, or are node names from the cluster file.
+scenario, duration, seed and cluster file give the same timeline, whatever the cluster does. A target in the
+timeline is either symbolic, such as ``primary``, or a node name from the cluster file.
 
 Faults come in waves. The faults in a wave overlap, and the cluster has time to recover between waves. The
 second fault of a wave avoids what the first one took down, because it could not take effect there. The end of
 the drill is kept free of new waves, so that a failover can finish. After the last wave, all faults are healed
 and the cluster must become healthy.
 
-A scenario draws only the choices that apply to the system. Its first wave is drawn from ``namesake``, so that
-it always contains the kind of fault that it is named after. A scenario that tests failover keeps its fault
-active until another node is the leader, and checks that this happens.
+A scenario draws only the choices that apply to the system. Its first fault is drawn from ``Scenario.namesake``, so
+that the drill always contains the kind of fault that the scenario is named after. A scenario that tests failover
+keeps its fault active until another node is the leader, and checks that this happens.
 """
 
 from __future__ import annotations
@@ -38,7 +38,10 @@ FIRST_S: Final = 3.0
 GAP_S: Final = (5.0, 9.0)
 HOLD_S: Final = (3.0, 7.0)
 TAIL_SHARE: Final = 0.4
-"""The final fraction of the drill in which no wave starts. That period is capped at ``TAIL_S``."""
+"""The fraction of the drill, at its end, in which no new wave (group of overlapping faults) starts.
+
+This quiet period is capped at ``TAIL_S``.
+"""
 
 TAIL_S: Final = 30.0
 SECOND_AFTER_S: Final = 1.0
@@ -46,13 +49,14 @@ RANDOM_NODE: Final = "random-node"
 """A placeholder target that is replaced by a random node from the cluster file when the timeline is generated."""
 
 STANDING: Final = "one-standby"
-"""The target of a wave's second fault if the first fault took down a symbolic target, such as ``primary``.
+"""The target that replaces ``RANDOM_NODE`` while an earlier fault keeps a symbolic target, such as ``primary``, down.
 
-The node that is down is not known in advance, and this target resolves to a node that is still up.
+When the timeline is generated, it is not known which node that will be. This target is resolved during the run, and
+prefers a standby that is still up.
 """
 
 FAILOVER_S: Final = {"fast": 25.0, "default": 45.0}
-"""The time allowed for a wave that waits for a failover, by the cluster's profile."""
+"""The seconds that the timeline reserves for a fault that lasts until a failover, by the cluster's timing profile."""
 
 DCS: Final = "dcs-"
 """The prefix of targets that are DCS members, which run on their own hosts."""
@@ -81,13 +85,13 @@ class Scenario:
     """The faults and the workload from which a chaos drill is generated.
 
     Attributes:
-        together: The probability that a wave has a second fault, which overlaps the first.
+        together: The probability that a fault is joined by a second fault that overlaps it.
         rate_per_s: The workload's rate of operations.
         clients: The number of workload clients.
         workload: The workload's name, or None for the system's default.
-        namesake: The choices for the first wave, so that every seed includes the kind of fault that the
+        namesake: The choices for the drill's first fault, so that every seed includes the kind of fault that the
             scenario is named after. If it is empty, ``choices`` is used.
-        checks: Limits in addition to those that every scenario has.
+        checks: The scenario's own checks and their limits. They are added to the checks that every chaos drill has.
     """
 
     about: str
@@ -219,7 +223,8 @@ def _draw(
     """Draw a fault, its target and its duration.
 
     Args:
-        beside: The first fault of the wave, if this is the second.
+        beside: The earlier fault that the new one overlaps, if any. A random target avoids the node that it took
+            down.
     """
     choice = rng.choices(choices, [option.weight for option in choices])[0]
     on = choice.on

@@ -1,8 +1,8 @@
 """Executes a campaign's runs on the workers of a Dask cluster.
 
-A worker runs the same command as the local executor would. The files that the command refers to are sent with
-it, and the store of a run that did not pass is sent back, so no shared file system is needed. If a worker is
-lost, Dask restarts its runs on other workers and returns one result for each.
+A worker runs the same command as the local executor would. The files that the command refers to are sent with it,
+and the result directory (store) of a run that did not pass is sent back, so no shared file system is needed. If a
+worker is lost, Dask restarts its runs on other workers and returns one result for each.
 
 Source: Dask.distributed documentation, "Worker Resources", "Resilience" and "Worker State Machine".
 """
@@ -45,7 +45,7 @@ class DaskExecutor:
     """Executes runs on Dask workers.
 
     Args:
-        stores: The local directory into which the runs' stores are copied.
+        stores: The local directory that receives the result directory of each run that did not pass.
     """
 
     def __init__(self, client: Client, places: int, stores: Path) -> None:
@@ -68,7 +68,7 @@ class DaskExecutor:
             if self._client.status != "running" or isinstance(error, CancelledError):
                 raise UnavailableError("lost the connection to the Dask scheduler", hint=_RESUME) from error
             return RunEnd(HarnessError.exit_code, {"error": {"message": f"the Dask worker failed: {error}"}})
-        if not packed:  # the worker has removed the store of a run that passed
+        if not packed:  # no results came back: the worker deletes them if the run passed
             return replace(end, document={**end.document, "store": None}) if "store" in end.document else end
         store = self._stores / key / Path(end.document["store"]).name
         zipfile.ZipFile(io.BytesIO(packed)).extractall(store)
@@ -146,7 +146,9 @@ async def _places(client: Client) -> dict[str, int]:
 
 
 async def _run_on_worker(request: str, files: Mapping[str, bytes]) -> tuple[RunEnd, bytes]:
-    """Run a command on this worker. Return its result and, unless it passed, its store as a zip archive.
+    """Run a command on this worker. Return its result, and a zip archive of the run's result directory.
+
+    The archive is b"" if the run passed or stored nothing.
 
     Dask does not interrupt a cancelled task, so this task polls its own state and stops the run itself.
     """

@@ -1,4 +1,4 @@
-"""Uses a system's outage model to choose the timeout settings that ``tune`` measures."""
+"""Chooses the timeout settings that ``outlast tune`` measures, from the downtime that each is predicted to give."""
 
 from __future__ import annotations
 
@@ -26,11 +26,14 @@ def knob_of(spec: ClusterSpec) -> Knob:
 def timings_within(
     rto_s: float, cluster: Callable[[Sequence[str]], ClusterSpec], fixed: Sequence[str] = ()
 ) -> list[Timing]:
-    """Return the shortest valid set of timeouts, and the longest set whose modelled downtime is within ``rto_s``.
+    """Return the shortest valid set of timeouts, and the longest set whose predicted downtime fits ``rto_s``.
+
+    Only the shortest set is returned if no longer one fits.
 
     Args:
         cluster: Returns the cluster's spec with the given timeout settings applied.
-        fixed: Settings that must not be varied. If they include the main timeout, only that setting is returned.
+        fixed: The user's NAME=VALUE settings, which must not be varied. If they include the main timeout, the one
+            that tuning varies, then only that setting is returned.
 
     Raises:
         UnavailableError: The system has no manager to tune.

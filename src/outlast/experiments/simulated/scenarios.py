@@ -25,7 +25,7 @@ RESTART_S: Final = 5.0
 RATES_PER_S: Final = (2.0, 2.0, 10.0, 50.0)
 """The workload rates to draw from.
 
-Low rates matter, because all standbys catch up between two writes, so any of them can win an election.
+Low rates are included because all standbys then catch up between two writes, so any of them can win an election.
 """
 
 PRIMARY: Final = "primary"
@@ -36,7 +36,7 @@ _STEP_COUNTS: Final = (1, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 4, 4)
 _LONG_LENGTHS: Final = ((1.1, 1.5), (1.1, 2.0))
 """Ranges for a fault's duration, as multiples of the failover time.
 
-Half of the scenarios use only these long ranges, so that their faults overlap.
+Half of the scenarios use only these long durations, so that their faults overlap.
 """
 _ANY_LENGTHS: Final = ((0.04, 0.4), (0.4, 1.1), *_LONG_LENGTHS)
 _DRAWS_MAX: Final = 20
@@ -44,7 +44,7 @@ _DRAWS_MAX: Final = 20
 
 @dataclass(frozen=True, slots=True)
 class ScenarioStep:
-    """A fault, or an action if ``lasts_s`` is None."""
+    """One step of a scenario: a fault that lasts ``lasts_s``, or a one-off action if ``lasts_s`` is None."""
 
     name: str
     on: str
@@ -76,7 +76,8 @@ class RandomScenario:
     """A series of steps in time order, and the workload that runs during them.
 
     Attributes:
-        pinned: Whether the workload also has a client on each node, regardless of the node's role.
+        pinned: Whether the workload also has, for each node, a client that always connects to that node, whatever
+            its role.
     """
 
     steps: tuple[ScenarioStep, ...]
@@ -108,7 +109,10 @@ class ScenarioSpace:
 
     @classmethod
     def of(cls, spec: ClusterSpec, faults: Sequence[TimelineEntry]) -> ScenarioSpace:
-        """Return the space of a simulator's faults. Raises UnavailableError if none of them fits the cluster."""
+        """Return the space from which scenarios with these faults are drawn.
+
+        Raises UnavailableError if none of the faults applies to the cluster.
+        """
         cluster = unstarted(spec, CLIENT_HOST)
         choices, left_out = [], []
         for entry in faults:
@@ -124,7 +128,7 @@ class ScenarioSpace:
 
     @classmethod
     def without_faults(cls, spec: ClusterSpec) -> ScenarioSpace:
-        """Return a space that can describe scenarios but not draw them. It needs no simulator."""
+        """Return a space with no faults to draw from, for examining existing scenarios without a simulator."""
         return cls(spec, own_workload(spec), unstarted(spec, CLIENT_HOST).model.outage_s, ())
 
     def draw(self, seed: int) -> RandomScenario:
@@ -152,7 +156,7 @@ class ScenarioSpace:
         """Return whether a real lab can be expected to resolve every step's target, and every step to take effect."""
         for place, step in enumerate(steps):
             earlier = steps[:place]
-            # The roles are certain only if all earlier steps targeted standbys.
+            # The nodes are sure to still have their initial roles only if all earlier steps targeted standbys.
             roles_hold = all(self.role(other) == STANDBY for other in earlier)
             if step.on == PRIMARY and not roles_hold:
                 return False
@@ -161,7 +165,7 @@ class ScenarioSpace:
         return not any(self._clash(first, second) for first, second in combinations(steps, 2))
 
     def by_role(self, steps: Sequence[ScenarioStep]) -> tuple[ScenarioStep, ...]:
-        """Return the steps with ``primary`` in place of that node's name, wherever the role is certain."""
+        """Return the steps with the initial primary's name replaced by ``primary``, where it surely has that role."""
         named = list(steps)
         for place, step in enumerate(steps):
             if self.role(step) == PRIMARY:
@@ -191,14 +195,14 @@ class ScenarioSpace:
     def _draw_gap_s(self, rng: random.Random) -> float:
         """Return a random delay after the previous step.
 
-        The new step either races with the previous one, comes before that is detected, or comes around the
-        failover.
+        The delay puts the new step in one of three periods: almost together with the previous step, before the
+        cluster has detected the previous step, or around the time of the failover.
         """
         low, high = rng.choice(((0.002, 0.06), (0.06, 0.7), (0.06, 0.7), (0.6, 1.1)))
         return rng.uniform(low, high) * self.failover_s
 
     def _clash(self, first: ScenarioStep, second: ScenarioStep) -> bool:
-        """Return whether two steps may overlap on a host, so that one undoes the other or leaves it no target."""
+        """Return whether two steps may conflict on one host: one undoes the other, or leaves it nothing to act on."""
         role = self.role(first)
         if role in (PRIMARY, STANDBY):
             may_meet = role == self.role(second) and (
@@ -222,8 +226,9 @@ def _odds(step: ScenarioStep, *, is_degraded: bool) -> int:
         is_degraded: Whether there are earlier steps, and all of them targeted standbys.
     """
     if step.lasts_s is None:
-        return 6 if is_degraded else 1  # most actions need a primary, and few scenarios still have one
-    # The ways to lose an entire host are similar. Partial failures vary more, and make the nodes disagree.
+        return 6 if is_degraded else 1  # most actions need a primary, so favour them while it is unharmed
+    # Partial failures get twice the weight. They vary more than the ways to lose an entire host, and they make the
+    # nodes disagree.
     is_partial = step.params.get("process") == MANAGER or step.params.get("kind", "isolate") != "isolate"
     return 2 if is_partial else 1
 

@@ -55,8 +55,8 @@ async def switch_off(cluster: Cluster, targets: Sequence[str]) -> None:
 async def power_back(cluster: Cluster, targets: Sequence[str]) -> None:
     """Undo a power-off: power on the hosts that are off, and start the services on all of them.
 
-    A host that is still on is reconnected. ``power_off`` disconnects the link first, and Outlast may have
-    been killed right after that step.
+    A host that is still on gets its network link reconnected. This is needed because ``power_off`` disconnects the
+    link first, and Outlast may have been killed right after that step.
     """
     for target in targets:
         host = cluster.lab.hosts[target]
@@ -72,9 +72,9 @@ async def power_back(cluster: Cluster, targets: Sequence[str]) -> None:
 async def bring_back(cluster: Cluster, targets: Sequence[str]) -> None:
     """Power on the hosts that are off, and start any services on the targets that are not running.
 
-    On a host that boots, starting the services counts as part of the boot. On any other host, it is the
-    operator action ``start``. Hosts that the lab's restrictions keep powered off or stopped are left that
-    way.
+    If the host had to be powered on, starting its services counts as part of the boot. If it was already on,
+    starting them is recorded as manual intervention (the operator action ``start``). A run may require that some
+    hosts stay powered off or stopped, and those are left as they are.
     """
     members = {member.name for member in cluster.spec.members()}
     restrictions = operator_log.restrictions_in(cluster.lab.folder)
@@ -100,7 +100,7 @@ async def end_in_order(
     pids: Mapping[str, Collection[int]],
     timeout_s: float,
 ) -> None:
-    """Complete a shutdown by SIGTERM, which may have been interrupted, before anything is started again.
+    """Finish a SIGTERM shutdown that may have been interrupted. Call this before starting anything again.
 
     Otherwise a process that is still shutting down would be mistaken for a healthy process, and would exit a
     moment later. Raises ClusterError if the processes do not exit in time.

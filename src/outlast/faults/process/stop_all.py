@@ -139,7 +139,11 @@ async def _kill_hung_managers(cluster: Cluster, nodes: list[str]) -> bool:
 
 
 async def _manager_pids(cluster: Cluster, node: str) -> list[int]:
-    """Return the pids to signal: the manager's pids if the manager stops its own server, else all the node's pids."""
+    """Return the pids that get the shutdown signal.
+
+    If the node's cluster manager stops the server itself, these are only the manager's pids. Otherwise they are the
+    pids of all the node's processes.
+    """
     if not (has_manager(cluster, node) and system(cluster.spec.system).manager_starts_server):
         return await _all_pids(cluster, node)
     return await process_ids(cluster, node, process_names(cluster, node)[0])

@@ -46,7 +46,11 @@ if TYPE_CHECKING:
 else:
 
     def __getattr__(name):
-        """Provide ``FORMATS``, the names of all formats, and ``MODEL_OF``, the model of each format that has one."""
+        """Provide the module attributes ``FORMATS`` and ``MODEL_OF`` on demand.
+
+        ``FORMATS`` holds the names of all formats. ``MODEL_OF`` maps a format to the model against which its
+        histories are checked, for the formats that imply one.
+        """
         if name == "FORMATS":
             return format_names()
         if name == "MODEL_OF":
@@ -64,13 +68,13 @@ def read_history(
 ) -> History:
     """Read a history from a file, which may be gzipped, or from a directory.
 
-    A history from another tool contains only operations.
+    If another tool recorded the history, the result contains only the clients' operations.
 
     Args:
         format: One of ``FORMATS``, or None to detect the format.
         model: The model against which the history will be checked. It matters only for a format whose reader can
             adapt the history to the model.
-        deadline: A monotonic time in ns.
+        deadline: The monotonic time, in ns, by which reading must finish, or None for no limit.
         max_bytes: The limit on the uncompressed size of a history from another tool, or None for no limit.
 
     Raises:

@@ -1,8 +1,8 @@
 """The authoritative list of a lab's network rules, and the code that applies it to the kernel.
 
-The table lives in the lab's network helper process ("wires"). The rules therefore outlive the Outlast command
-that applied them, any other process can heal them, and they apply again when a host is powered back on. The
-kernel's configuration is always computed from the complete set of rules, never from a single change.
+The table lives in the lab's network helper process. The rules therefore outlive the Outlast command that applied
+them, any other process can heal them, and they apply again when a host is powered back on. The kernel's
+configuration is always computed from the complete set of rules, never from a single change.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class RuleTable(ABC):
         """Return the host with this address. Raises ValueError if it has never been powered on."""
 
     def serve_on(self, server: RequestServer) -> None:
-        """Register handlers for the requests that ``AgentNet`` sends."""
+        """Register handlers for the network requests that Outlast sends through its client class, ``AgentNet``."""
         signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # let the kernel reap probe and worker processes
         server.handlers |= {
             "net_plan": lambda message, _fds, _caller: self._plan(message),
@@ -98,8 +98,8 @@ class RuleTable(ABC):
     def _heal(self, message: messages.Message) -> messages.Message:
         """Remove rules.
 
-        The reply's ``died`` lists the removed rules whose worker exited early. Those rules were not enforced
-        for the full duration of the fault.
+        Some rules are enforced by a worker process. The reply's ``died`` lists the removed rules whose worker
+        exited early. Those rules were not enforced for the full duration of the fault.
         """
         wanted = message.get("ids")
         ids = list(self._rules) if not isinstance(wanted, list) else [int(str(rule_id)) for rule_id in wanted]

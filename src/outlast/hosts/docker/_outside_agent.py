@@ -1,7 +1,7 @@
 """Inspects containers and injects faults from outside, so that their images need no shell, Python or capability.
 
-This agent runs in a separate container, in the machine's PID namespace. Only from there can a container's PID
-1 be killed as a crash would kill it: ``docker kill`` turns the restart policy off.
+This agent runs in a separate container, in the machine's PID namespace. Only from there can a container's PID 1 be
+killed as a crash would kill it. ``docker kill`` cannot be used, because it turns the restart policy off.
 
 Each request is served by a fork, whose working directory is the /proc entry of the container's first process.
 An open /proc directory keeps referring to the same process, even if the pid is reused. The functions access

@@ -1,7 +1,7 @@
 """Records and removes a scratch Compose project: a disposable copy of the user's project, named after its lab.
 
-Every Docker resource with the project's label belongs to Outlast. The record therefore lists no resources,
-and only names the Docker daemon.
+The record is a file in the lab's directory, and only names the Docker daemon. It need not list the resources,
+because every Docker resource with the project's label belongs to Outlast.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ _FENCED: Final = "fenced"
 
 
 def record(folder: Path) -> None:
-    """Create the lab's directory and record the daemon in it. Call this before creating any of the project."""
+    """Create the lab's directory and record the daemon in it. Call this before creating any Docker resource."""
     folder.mkdir(mode=0o700)
     write_atomic(folder / SCRATCH_PROJECT, json.dumps({"daemon": address()}))
 
@@ -89,7 +89,8 @@ async def remove(folder: Path) -> list[str]:
 async def clear(folder: Path, *, with_images: bool = False) -> list[str]:
     """Remove the project's containers, networks, volumes and files, and return the resources' names.
 
-    Raises HostError if something remains. The record then stays, so that the removal can be repeated.
+    Raises HostError if something remains. The file that names the project's daemon is kept, so that the removal can
+    be repeated.
     """
     choose(json.loads((folder / SCRATCH_PROJECT).read_text())["daemon"])
     removed: dict[str, None] = {}

@@ -1,6 +1,6 @@
 """Inspects the contents of an image by running commands in it.
 
-Images are immutable, so results are cached by id.
+Images are immutable, so results are cached by the image's id.
 """
 
 from __future__ import annotations

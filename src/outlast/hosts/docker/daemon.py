@@ -39,7 +39,7 @@ def address() -> str:
 
 
 def choose(where: str) -> None:
-    """Use this daemon from now on, overriding the user's environment.
+    """Use the daemon ``where``, a result of ``address``, from now on. This overrides the user's environment.
 
     A lab must be managed by the daemon that created it, even if the user has since selected another daemon.
     """
@@ -106,7 +106,10 @@ def _daemon(where: endpoint.Endpoint) -> Any:
 
 
 def _connection(where: endpoint.Endpoint) -> dict[str, Any]:
-    """Return the Docker SDK's connection arguments. The DOCKER_TLS_* variables apply only outside a context."""
+    """Return the Docker SDK's connection arguments.
+
+    The DOCKER_TLS_* variables apply only if the endpoint does not come from a Docker context.
+    """
     from docker.tls import TLSConfig
     from docker.utils import kwargs_from_env
 

@@ -109,7 +109,10 @@ def select(reference: str) -> None:
 
 @contextlib.contextmanager
 def selection_kept() -> Iterator[None]:
-    """Restore the user's choice of daemon after the block. Opening a lab selects that lab's daemon."""
+    """Restore the user's choice of Docker daemon after the ``with`` block.
+
+    This is needed because opening a lab switches the process to that lab's daemon.
+    """
     before = {name: os.environ.get(name) for name in (HOST_VARIABLE, CONTEXT_VARIABLE)}
     try:
         yield

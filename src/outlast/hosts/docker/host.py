@@ -19,7 +19,7 @@ from outlast.timeout_scaling import scaled
 
 
 class ContainerDisk(LoopDisk):
-    """A disk that is mounted on the machine, at the directory that the container binds each time it starts."""
+    """A host's disk. It is mounted on the machine, in a directory that the container bind-mounts at each start."""
 
     @property
     def _init(self) -> int | None:

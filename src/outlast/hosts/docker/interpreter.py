@@ -26,7 +26,7 @@ MACHINE: Final = Path("/opt/outlast/machine")
 
 
 def is_mounted() -> bool:
-    """Return whether this process runs on the mounted interpreter, in a container of a non-default image."""
+    """Return whether this process runs in a container, on the machine's Python mounted under ``MACHINE``."""
     return Path(sys.base_prefix).is_relative_to(MACHINE)
 
 

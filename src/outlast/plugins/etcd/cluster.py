@@ -127,7 +127,7 @@ class EtcdCluster(ConsensusCluster):
         )
 
     def routes(self) -> tuple[RouteView, ...]:
-        """Return the members' client addresses, as routes for both the log and the key-value workloads."""
+        """Return how the log and key-value workloads reach the cluster: both use the members' client addresses."""
         addresses = ",".join(f"{node.address}:{member.CLIENT_PORT}" for node in self.spec.nodes)
         return tuple(RouteView(name, "etcd", addresses, None) for name in ("log-primary", "kv-primary"))
 

@@ -92,7 +92,10 @@ class KafkaLog:
         self._leaders: dict[int, Broker] = {}
 
     async def connect(self) -> None:
-        """Connect to the leader of the most recently used partition. A pinned client connects to its only address."""
+        """Connect to the leader of the most recently used partition.
+
+        If ``config.pinned`` is set, connect to the DSN's only address instead, whichever broker is the leader.
+        """
         await self._leader_of(self._partition)
 
     async def _leader_of(self, partition: int) -> Broker:

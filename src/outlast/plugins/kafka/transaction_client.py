@@ -1,4 +1,4 @@
-"""A transactional Kafka producer with a read_committed consumer, and the final read for its workload.
+"""A transactional Kafka producer with a read_committed consumer, and the read of its topic at the end of a run.
 
 Like Kafka's own clients, this client retries a request on the current leader or coordinator, so a transaction
 can survive a change of leader. If the client cannot complete a transaction, it starts a new session, which
@@ -111,7 +111,10 @@ class KafkaTransactor:
         return await self._ask(partition, wire.PRODUCE, body, wire.read_produced)
 
     async def _copy(self, partition: int, told: dict[str, Any]) -> None:
-        """Poll from the group's offset, send a copy of each message, and add the new offset to the transaction."""
+        """Consume a partition from the group's offset, and send a copy of each message to the partition for copies.
+
+        The group's new offset is added to the transaction.
+        """
         session, topic = self._session, self._topic
         body = txn_wire.stable_offset_body(topic, topic, partition)
         start = await self._ask(_GROUP, txn_wire.STABLE_OFFSET_FETCH, body, txn_wire.read_stable_offset)
@@ -192,7 +195,8 @@ class KafkaTransactor:
 async def read_transactions(config: WorkerConfig) -> Contents:
     """Abort the clients' open transactions, and return the committed messages. Raises OSError on failure.
 
-    The entry under the workload's name holds the numbers of the transactions that have a message in the log.
+    Each transaction writes its own number as its messages. In the result, the key ``config.workload`` maps to the
+    numbers of the transactions that have a committed message.
     """
     for number in range(config.clients):
         successor = KafkaTransactor(config, number)

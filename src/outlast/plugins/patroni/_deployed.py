@@ -1,4 +1,4 @@
-"""Translates a deployed Patroni cluster into cluster file keys, and edits the deployment's files."""
+"""Describes the user's Patroni deployment with the keys of Outlast's cluster file, and edits its files."""
 
 from __future__ import annotations
 
@@ -101,7 +101,7 @@ class DeployedPatroni(DeployedCluster):
     def _dcs_members(self) -> list[str]:
         """The names of the DCS members: the voting DCS hosts that are not database nodes.
 
-        An unused name is added if the count is even, because a cluster file needs an odd number of members.
+        If their count is even, one made-up name is added, because a cluster file needs an odd number of members.
         """
         own = [host for host in self.deployment.stores.voting_hosts if host not in self.hosts][:DCS_MAX]
         return own if len(own) % 2 else [*own, *self.unused_names("dcs", 1)]
@@ -134,7 +134,10 @@ class DeployedPatroni(DeployedCluster):
 
 
 class _NodeFilesEditor(DeployedEditor, PatroniEditor):
-    """Edits each node's files, and the dynamic configuration for keys that a node does not override."""
+    """Edits each node's own files, and the dynamic configuration too.
+
+    A cluster-wide key is written to the dynamic configuration unless every node overrides it.
+    """
 
     def __init__(self, patroni: PatroniDeployment) -> None:
         self._patroni = patroni
@@ -142,7 +145,10 @@ class _NodeFilesEditor(DeployedEditor, PatroniEditor):
         self.files = [source.file for source in sources if source.file]
 
     def file_edits(self, change: SettingsChange) -> Iterator[tuple[str, Edit]]:
-        """Yield edits that set each key in the file that defines it, or else in the file with its section."""
+        """Yield the edits that apply the change.
+
+        A key is set in the file that already defines it. A new key goes into the file that has the key's section.
+        """
         dynamic, tags = dynamic_settings(_with_timing(self._patroni, change)), node_tags(change)
         shared: set[Path] = set()
         for service in self._patroni.services:
@@ -175,9 +181,10 @@ class _LiveSettingsEditor(DeployedEditor, ShowConfigEditor):
 
 
 def _with_timing(patroni: PatroniDeployment, change: SettingsChange) -> SettingsChange:
-    """Extend a change of one timeout with the other timeouts that Patroni has silently adjusted.
+    """If a change sets one of Patroni's timeouts, add the other timeouts that Patroni has silently adjusted.
 
-    Writing the adjusted timeouts explicitly makes them keep their effective values after the change.
+    Patroni adjusts ``ttl``, ``loop_wait`` and ``retry_timeout`` if they do not fit together. Writing the adjusted
+    values to the files keeps them in effect after the change.
     """
     wanted, asked = asdict(timing(change.after)), patroni.dynamic.asked_timing
     if wanted.keys().isdisjoint(change.named("patroni")):

@@ -1,4 +1,4 @@
-"""The Patroni timeout that ``outlast tune`` varies (ttl), and how long a stall each value tolerates."""
+"""The Patroni timeout that ``outlast tune`` varies (ttl), and the stall of the primary that each value tolerates."""
 
 from __future__ import annotations
 

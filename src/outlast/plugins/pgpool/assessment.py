@@ -1,6 +1,7 @@
 """The failures and remedies that ``outlast assess`` tries on Pgpool-II.
 
-Source: Pgpool-II manual, "Health Check" and "Watchdog"; docs/concepts/track-record.md has the weaknesses.
+Source: Pgpool-II manual, "Health Check" and "Watchdog"; docs/concepts/track-record.md describes the known
+weaknesses.
 """
 
 from __future__ import annotations
@@ -19,9 +20,11 @@ from outlast.systems.assessment import FailureMode, Remedy
 
 LEASE_S: Final = 5
 _WITHIN_ONE_VOTE: Final = settings.HealthCheckPace(2, 2, 2, 1)
-"""Health check timing with which two failed checks fall within one watchdog vote.
+"""Health check timing that is fast enough for Pgpool-II's watchdog to act on a failed server.
 
-These checks fail every 10 s. An instance quarantines a server only if it votes twice within 15 s.
+Each failed health check is a vote against the server, and a Pgpool-II instance quarantines a server only if it
+votes twice within 15 s. With this timing, it votes every 10 s. Source: Pgpool-II's watchdog.c,
+FAILOVER_COMMAND_FINISH_TIMEOUT.
 
 Source: Pgpool-II's watchdog.c, FAILOVER_COMMAND_FINISH_TIMEOUT.
 """
@@ -30,8 +33,8 @@ Source: Pgpool-II's watchdog.c, FAILOVER_COMMAND_FINISH_TIMEOUT.
 class PgpoolFailures(FailureCatalog):
     """The failure catalog for Pgpool-II, which adds failures of Pgpool-II and of its link to the primary."""
 
-    # Naming the route makes the drills refuse to run if Pgpool-II is missing, instead of testing the bare
-    # servers.
+    # The clients must connect through Pgpool-II. If it is missing, the drills then refuse to run, instead of
+    # testing the servers without it.
     own_route = "pgpool"
 
     def standby_loss_stalls(self) -> bool:
@@ -39,19 +42,26 @@ class PgpoolFailures(FailureCatalog):
         return True
 
     def unseen_loop_s(self) -> float:
-        """Return ``health_check_period``, because faults cannot be timed relative to Pgpool-II's checks."""
+        """Return ``health_check_period``, the seconds by which the time to detect a fault may vary.
+
+        It varies because Outlast cannot time a fault relative to Pgpool-II's health checks.
+        """
         return settings.pace(self.spec).period_s
 
     def _supports(self, name: str) -> bool:
         """Return whether the named failure mode can be tested on Pgpool-II.
 
-        Sequences of node losses are not added, because Outlast's simulated operator, rather than Pgpool-II,
-        would decide which node restarts as the primary.
+        Failures in which several nodes are lost in turn are not added to the list, because Outlast's simulated
+        operator, rather than Pgpool-II, would decide which node restarts as the primary.
         """
         return name in ("disk-full", "standby-link-cut", "network-flaps") or super()._supports(name)
 
     def partition_heal(self) -> float | str:
-        """Return the seconds after which a partition heals, including time for a lease that a remedy may add."""
+        """Return how many seconds a partition of the primary lasts: the failover time plus ``LEASE_S``.
+
+        The extra time is for a remedy that makes the failover wait ``LEASE_S``, until the old primary has stopped
+        itself.
+        """
         return self.failover_s + LEASE_S
 
     def dangerous(self) -> Iterator[FailureMode]:
@@ -67,7 +77,7 @@ class PgpoolFailures(FailureCatalog):
         )
 
     def of_manager(self) -> Iterator[FailureMode]:
-        """Yield the loss of the Pgpool-II that holds the virtual address."""
+        """Yield a power-off of the Pgpool-II instance that holds the virtual IP, if the watchdog is in use."""
         if settings.uses_watchdog(self.spec):
             heartbeats = {**settings.HEARTBEATS[self.spec.profile], **settings.own_parameters(self.spec)}
             moved_s = int(heartbeats["wd_heartbeat_deadtime"]) + 20  # an election follows the detection
@@ -78,9 +88,10 @@ class PgpoolFailures(FailureCatalog):
             )
 
     def pitfalls(self) -> Iterator[FailureMode]:
-        """Yield the standard pitfalls, and a failover that is stalled by a hung replication check.
+        """Yield the failures that expose known weaknesses, adding one in which the primary hangs and then loses power.
 
-        That failure is included only if a replication check can start before the health check fails.
+        The hang blocks Pgpool-II's replication check, which stalls the failover. This failure is included only if a
+        replication check can start before the health check fails.
         """
         yield from super().pitfalls()
         stated = {**settings.parameters(self.spec), **settings.own_parameters(self.spec)}["sr_check_period"]
@@ -106,19 +117,26 @@ class PgpoolFailures(FailureCatalog):
 
 
 class PgpoolRemedies(RemedyCatalog):
-    """The remedy catalog for Pgpool-II, which adds health checks, watchdog heartbeats and a primary lease."""
+    """The changes that an assessment tries on Pgpool-II, in addition to the standard remedies.
+
+    They include health check timing, watchdog heartbeats and a primary lease. The lease is Outlast's own addition:
+    an agent stops a primary that has lost contact with Pgpool-II.
+    """
 
     def sync_on(self) -> Remedy:
         """Return the remedy that enables strict synchronous replication.
 
-        The non-strict mode is not offered, because only Outlast's own scripts can suspend it for a lost
-        standby.
+        The non-strict mode is not offered, because only Outlast's own scripts can suspend synchronous replication
+        when a standby is lost.
         """
         cost = f"Each commit waits for a round trip to a standby. {self._blocked_writes()}"
         return Remedy({"sync": "strict"}, cost)
 
     def fences(self) -> Iterator[Remedy]:
-        """Yield the remedy that enables the primary's lease, unless the cluster already has a lease."""
+        """Yield the remedy in which an agent stops a primary that has lost contact with Pgpool-II (a "lease").
+
+        Nothing is yielded if the cluster already has a lease.
+        """
         if not settings.lease_s(self.spec):
             yield Remedy(
                 {f"pgpool.{settings.LEASE}": LEASE_S},
@@ -142,9 +160,12 @@ class PgpoolRemedies(RemedyCatalog):
     def for_slow_recovery(self) -> Iterator[Remedy]:
         """Yield remedies for slow recovery.
 
-        If the watchdog never reached a consensus, the only remedy is faster health checks. Otherwise two
-        remedies may precede the standard ones. The lease keeps the remaining standby able to follow the new
-        primary. Disabling the replication check prevents a stalled failover.
+        If the watchdog never reached a consensus, the only remedy is faster health checks. Otherwise, up to two
+        remedies come before the standard ones.
+
+        The first is a lease: an agent stops a primary that has lost contact with Pgpool-II. That keeps the
+        remaining standby able to follow the new primary. The second disables Pgpool-II's replication check, which
+        can stall a failover.
         """
         if self.is_caused_by("consensus-never-reached"):
             yield self._health_check(
@@ -159,9 +180,10 @@ class PgpoolRemedies(RemedyCatalog):
         yield from super().for_slow_recovery()
 
     def for_no_rejoin(self) -> Iterator[Remedy]:
-        """Yield the standard remedies, preceded by the lease or ``auto_failback``, depending on the cause.
+        """Yield remedies for a node that did not rejoin: those for the diagnosed cause, then the standard ones.
 
-        Without the lease, a standby can get ahead of the new primary.
+        A forked timeline means that a standby got ahead of the new primary. The remedy is an agent that stops the
+        old primary when it loses contact with Pgpool-II. For a detached standby, the remedy is ``auto_failback``.
         """
         if self.is_caused_by("timeline-forked"):
             yield from self.fences()

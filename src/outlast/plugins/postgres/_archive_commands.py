@@ -1,4 +1,7 @@
-"""Recognises an ``archive_command`` that stores nothing. The review rules and the archiver probe share this test."""
+"""Recognises an ``archive_command`` that stores nothing.
+
+Both the review of the user's files and the check of a running server's archiving use this test.
+"""
 
 from __future__ import annotations
 

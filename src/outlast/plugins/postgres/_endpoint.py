@@ -37,7 +37,7 @@ class EndpointSpec:
 
 
 def endpoint_of(spec: ClusterSpec) -> EndpointSpec | None:
-    """Return a cluster's endpoint, or None if it has none."""
+    """Return a cluster's ``endpoint`` section, or None if ``stale_for`` is unset, which turns the feature off."""
     endpoint = ENDPOINT.of(spec)
     return None if endpoint.stale_for is None else endpoint
 

@@ -37,8 +37,8 @@ class RaftlogRegisters:
     async def connect(self) -> None:
         """Connect to the client's assigned member for reads, and to the leader for writes.
 
-        If the members disagree about the leader, the report with the highest term wins. A pinned client also
-        writes to its assigned member.
+        If the members disagree about the leader, the answer with the highest Raft term wins. If ``config.pinned``
+        is set, the client does not look for the leader, and sends its writes to its assigned member instead.
         """
         leader = self._own if self._pinned else await self._find_leader()
         self._leader = await HttpConnection.open(*leader)

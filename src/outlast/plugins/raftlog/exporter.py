@@ -1,4 +1,4 @@
-"""The exporter's probe for raftlog, which uses the admin API."""
+"""Samples raftlog's members through their admin API, for Outlast's Prometheus exporter."""
 
 from __future__ import annotations
 

@@ -29,14 +29,14 @@ class RepmgrMember:
 
     @property
     def fence_mark(self) -> Path:
-        """The marker file of a former primary that stays stopped until it can rejoin."""
+        """The path of the file that marks this member as a former primary, kept stopped until it can rejoin."""
         return self.server.host.folder / FENCED
 
     def locked(self) -> AbstractAsyncContextManager[None]:
         """Return the lock that guards starting or rebuilding this member.
 
-        The lock is needed because the healing of a fault and the simulated operator may both do that at the
-        same time.
+        Two callers may try that at the same time: the code that heals a fault, and Outlast's simulation of a human
+        operator.
         """
         host = self.server.host
         return exclusive_lock(
@@ -129,7 +129,10 @@ class RepmgrMember:
         await self.run("standby", "register", "--force", "--wait-sync")
 
     async def _program(self, name: str, *arguments: str) -> Program:
-        """Return a repmgr program that is ready to run. This recreates the ``HOME`` link, which a reboot removes."""
+        """Return a repmgr program that is ready to run.
+
+        This first recreates the symlink from ``HOME`` to the host's directory, because a reboot removes that link.
+        """
         host = self.server.host
         link = Program("ln", ["ln", "-sfn", str(host.folder), HOME], COMMAND_LOG)
         await host.run(link, timeout_s=START_TIMEOUT_S)

@@ -66,7 +66,7 @@ class StreamingContainers:
         return ContainerRole(3, container.at, cluster=chain[-1].name + (" (standby)" if link else ""))
 
     def read(self, cluster: ContainerCluster, draft: Draft) -> None:
-        """Add the nodes' roles and the primary's parameters to the draft."""
+        """Add the nodes' roles and the primary's parameters to ``draft``, the cluster description being imported."""
         project = [*cluster.nodes, *(other for others in cluster.others.values() for other in others)]
         links = {container: _link(container, project) for container in cluster.nodes}
         primary = next((container for container, link in links.items() if link is None), cluster.primary)
@@ -126,10 +126,10 @@ class StreamingContainers:
 
 
 def _note_manager(cluster: ContainerCluster, draft: Draft, *, shows_replication: bool) -> None:
-    """Record in the draft either that the cluster has no manager, or that its manager is unknown.
+    """Record for the import either that the cluster has no manager, or that its manager is unknown.
 
-    The manager is unknown if a server refers to etcd, Consul or ZooKeeper. It is also unknown if the
-    containers show no replication and a missing Dockerfile may install a manager.
+    The manager is unknown if a server refers to etcd, Consul or ZooKeeper. It is also unknown if the containers
+    show no replication and a server's Dockerfile was not found, because that Dockerfile may install a manager.
     """
     stores = [store for kind in ("etcd", "consul", "zookeeper") for store in cluster.others.get(kind, ())]
     for container in cluster.nodes:
@@ -167,7 +167,10 @@ def _is_server(container: Container) -> bool:
 
 
 def _possible_hosts(copy: re.Match[str]) -> str:
-    """Return ``host=VALUE`` for each value that a script assigns to the host variable of a replication command."""
+    """Return ``host=VALUE`` for each host that a replication command may connect to through a shell variable.
+
+    For ``pg_basebackup -h $PRIMARY``, these are the values that the same script assigns to ``PRIMARY``.
+    """
     names = re.findall(r"""(?:-h\s*|host[= ])["']?\$\{?(\w+)""", copy[0])
     values = [value for name in names for value in re.findall(rf"""\b{name}=["']?([\w.-]+)""", copy.string)]
     return " ".join(f"host={value}" for value in values)

@@ -1,4 +1,4 @@
-"""The settings of servers without a manager, for the comparison with PostgreSQL's defaults."""
+"""Renders the server settings of a cluster that has no manager, to be compared with PostgreSQL's defaults."""
 
 from __future__ import annotations
 

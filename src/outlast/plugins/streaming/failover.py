@@ -1,4 +1,4 @@
-"""Failover and switchover, as an operator would perform them.
+"""Failover and switchover, as a human operator would perform them.
 
 The steps are:
 
@@ -44,15 +44,15 @@ _RECEIVED: Final = f"SELECT ({HELD_LSN})::text, {HELD_TIMELINE} WHERE pg_is_in_r
 async def failover(
     cluster: ReplicationCluster, target: str | None, *, comes_back: bool, seen: Record | None = None
 ) -> str:
-    """Fence the recorded primary, promote a standby, and return the new primary.
+    """Fence the current primary, promote a standby, and return the new primary.
 
     Args:
         target: The standby to promote. By default, the standby with the highest priority fetches any missing
             WAL from the most advanced standby, and is then promoted. If it cannot catch up, the candidate
             with the most WAL is promoted instead.
         comes_back: Whether to restart the old primary as a standby at once, if its host is powered on.
-        seen: The leadership record on which the caller based its decision. If the record has changed since
-            then, no failover happens and the current primary is returned.
+        seen: The leadership record (the file that names the primary) as the caller saw it when it decided to fail
+            over. If the record has changed since then, no failover happens and the current primary is returned.
 
     Raises:
         ClusterError: No standby is safe to promote. If that becomes clear only after fencing, the cluster is
@@ -67,7 +67,7 @@ async def failover(
         standbys = await _held(cluster, [name for name in _names(cluster) if name != record.primary])
         candidates = settings.candidates(cluster.spec, record.primary)
         caught_up = standbys if target else dict.fromkeys(standbys, Held(0, 0))
-        # raises if no standby is safe to promote, before the primary is fenced
+        # A trial run: if no standby is safe to promote, this raises before the primary is fenced.
         choose(caught_up, record.waits_for, list(candidates), target)
         with accepted():
             await fence(cluster, record.primary)
@@ -135,7 +135,7 @@ async def switchover(cluster: ReplicationCluster, target: str | None) -> str:
 
 
 async def fence(cluster: ReplicationCluster, node: str) -> None:
-    """Stop a node from accepting writes: kill PostgreSQL through the host's console, or else power the host off."""
+    """Stop a node from accepting writes: kill PostgreSQL, or power the host off if that fails."""
     host = cluster.lab.hosts[node]
     if not host.is_on:
         cluster.say(f"{node} is fenced: its host is powered off")

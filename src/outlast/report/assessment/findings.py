@@ -17,11 +17,12 @@ class FindingEntry:
 
     Attributes:
         status: A phrase that states whether the finding is confirmed, and by how many runs.
-        marks: The finding's labels. It may have one of "accepted", "remaining risk" and "proposed by the
-            simulation", and may also have "by design".
+        marks: The finding's labels. There is at most one of "accepted", "remaining risk" and "proposed by the
+            simulation", each a reason why the finding does not fail the assessment. "by design" may be added.
         same_fix_as: The number of an earlier finding with the same fix, or None. The fix's cost and diff are
             shown only under that earlier finding.
-        is_recommended: Whether the recommended change includes this finding's fix.
+        is_recommended: Whether this finding's fix is included in the one overall change that the assessment
+            recommends.
         is_recommendation: Whether the recommended change is exactly this finding's fix. The diff is then
             shown under the recommended change.
         _advice: The advice for the user's program, without the parts that an earlier finding shows.
@@ -70,7 +71,10 @@ def _title(finding: AssessedFinding) -> str:
 
 
 def by_severity(findings: Iterable[AssessedFinding]) -> tuple[AssessedFinding, ...]:
-    """Sort the findings: failing, then accepted, then suspected. Within each group, the most severe comes first."""
+    """Sort the findings: failing, then accepted, then unconfirmed.
+
+    Within each group, the most severe comes first.
+    """
     kinds = list(FindingKind)
     return tuple(sorted(findings, key=lambda f: (f.status != "confirmed", f.accepted, kinds.index(f.kind))))
 

@@ -86,7 +86,7 @@ def check_synchronous_counts(cluster: OperatedCluster) -> Iterator[Problem]:
 def check_outside_standbys(cluster: OperatedCluster) -> Iterator[Problem]:
     """Report settings that conflict with standbyNamesPre and standbyNamesPost.
 
-    Those name external standbys, whose state the operator cannot see.
+    These two settings list standbys outside the cluster, whose state the operator cannot see.
     """
     if not isinstance(cluster, CloudNativeCluster) or not cluster.synchronous.outside:
         return
@@ -104,7 +104,10 @@ def check_outside_standbys(cluster: OperatedCluster) -> Iterator[Problem]:
 @REJECTED
 @ManifestCheck
 def check_instance_count(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report fewer than one instance, or a single instance with supervised updates, which need a switchover."""
+    """Report a cluster with no instances, or with one instance and ``primaryUpdateStrategy: supervised``.
+
+    A supervised update needs a switchover, and therefore a standby.
+    """
     if not isinstance(cluster, CloudNativeCluster):
         return
     instances = cluster.instances
@@ -122,7 +125,7 @@ def check_instance_count(cluster: OperatedCluster) -> Iterator[Problem]:
 @REJECTED
 @ManifestCheck
 def check_lease(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report lease timings that leave the primary no time to retry a renewal before the lease expires."""
+    """Report ``spec.primaryLease`` timings that leave the primary no time to retry a failed lease renewal."""
     if not isinstance(cluster, CloudNativeCluster) or not cluster.values.has(*_LEASE):
         return
     duration, deadline, retry = (cluster.values.at(*_LEASE, key) for key in _LEASE_DEFAULTS_S)

@@ -1,1 +1,1 @@
-"""Recognises each operator's clusters, and requests switchovers from it."""
+"""Recognises the clusters of each supported Kubernetes operator, and asks the operator for switchovers."""

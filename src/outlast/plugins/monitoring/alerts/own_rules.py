@@ -35,7 +35,7 @@ LOAD_TIMEOUT_S: Final = 20.0
 HEARING_S: Final = 30.0
 """How long a fault stays in place while the drill waits for the user's alerts to fire, in seconds.
 
-This allows two scrapes of the slowest job.
+That is long enough for Prometheus to scrape even its least frequent job twice.
 """
 
 POLL_S: Final = 0.1
@@ -45,7 +45,10 @@ _MADE_BY_PROMETHEUS: Final = ("ALERTS", "ALERTS_FOR_STATE")
 
 
 class CauseWindow(Protocol):
-    """A period of the drill in which one cause was active. For the fault-free period, ``due_ns`` is 0."""
+    """A period of the alerts drill in which one cause, that is, one injected failure, was active.
+
+    The drill's fault-free period is a window too. Its ``due_ns`` is 0.
+    """
 
     @property
     def cause(self) -> str:
@@ -87,7 +90,7 @@ class OwnRuleRow:
 
     Attributes:
         lacks: The series that the rule requires and Prometheus does not have.
-        fired: The causes that triggered the rule, each with the delay in seconds.
+        fired: The injected failures that triggered the rule, each with the seconds from its injection to the alert.
         false_alarms: How often the rule fired during the fault-free period.
         is_constant: Whether the rule's expression has no selectors, and so depends on no metric.
     """
@@ -102,7 +105,7 @@ class OwnRuleRow:
     def state(self) -> str:
         """One of ``cannot-fire``, ``recorded``, ``constant``, ``false-alarm``, ``fired`` and ``not-fired``.
 
-        ``not-fired`` means that the rule can fire, but none of the drill's causes triggered it.
+        ``not-fired`` means that the rule can fire, but none of the failures that the drill injected triggered it.
         """
         if self.lacks:
             return "cannot-fire"

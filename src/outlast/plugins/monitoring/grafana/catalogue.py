@@ -1,4 +1,4 @@
-"""The dashboards that plugins register. ``build`` generates Grafana's JSON from them."""
+"""The dashboards that plugins register. The ``build`` module generates Grafana's JSON from them."""
 
 from __future__ import annotations
 

@@ -63,7 +63,7 @@ class OperatorImporter:
         return _OURS.search(source.text) is not None
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Import one cluster and its pooler."""
+        """Import one of the file's clusters, and its connection pooler."""
         found = list(resources(source, _OURS, draft))
         chosen = _chosen([document for document in found if _is_cluster(document)], draft)
         if chosen is not None:
@@ -84,7 +84,10 @@ def _is_cluster(resource: Resource) -> bool:
 
 
 def _chosen(clusters: list[Resource], draft: Draft) -> Resource | None:
-    """Return the cluster to import, or None. Clusters that share a name are selected as NAMESPACE/NAME."""
+    """Return the cluster to import, or None.
+
+    If several clusters have the same name, the user selects one as NAMESPACE/NAME.
+    """
     uses = Counter(cluster.text("metadata", "name") for cluster in clusters)
     named: dict[str, Resource] = {}
     for cluster in clusters:
@@ -251,7 +254,7 @@ def take_instances(walk: Walk, name: str, *root: str) -> None:
 
 
 def take_crunchy_settings(walk: Walk, *root: str) -> None:
-    """Import the settings that a PostgresCluster's spec and the PGO chart's values have in common."""
+    """Import the settings that appear both in a PostgresCluster's spec and in the values of Crunchy's Helm chart."""
     draft = walk.draft
     _take_major(walk, *root, "postgresVersion")
     for own_key, _ in _CRUNCHY_TIMING.values():

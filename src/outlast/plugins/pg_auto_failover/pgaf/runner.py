@@ -35,7 +35,7 @@ from outlast.systems.builds import build_folders
 
 
 class PgafRun:
-    """A runnable ``.pgaf`` test: the parsed file, and the programs that ``bin`` and ``version`` select for it.
+    """A runnable ``.pgaf`` test: the parsed file, and the binaries chosen by the ``bin`` and ``version`` settings.
 
     The constructor raises UnavailableError if the programs are missing or too old, before any lab is created.
     """

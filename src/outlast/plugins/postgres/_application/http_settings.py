@@ -27,7 +27,10 @@ _EXAMPLE: Final = "for example: http://localhost:8000/orders"
 
 
 class Request(NamedTuple):
-    """An HTTP request that is sent repeatedly. ``body`` is text, a mapping or a list to send as JSON, or None."""
+    """An HTTP request that is sent repeatedly.
+
+    ``body`` is a string, or None for no body, or a mapping or list that is sent as JSON.
+    """
 
     url: str
     method: str
@@ -73,7 +76,7 @@ def secrets(requests: Sequence[Request], variables: Mapping[str, str]) -> list[s
 
 
 def rate_per_s(requests: Sequence[Request], stated_per_s: float, timeout_s: float) -> float:
-    """Return the request rate for each URL: ``stated_per_s``, or a default if that is 0.
+    """Return the request rate for each URL: the user's rate ``stated_per_s``, or a default if that is 0.
 
     Raises ConfigError if more than ``WAITING_MAX`` requests could be in flight at once.
     """

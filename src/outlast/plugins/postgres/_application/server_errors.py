@@ -1,6 +1,6 @@
-"""Follows the servers' logs for errors that a program gets only after a fault.
+"""Reads the PostgreSQL logs to find errors that the user's program gets only after a fault.
 
-A process whose every query fails has a busy connection, so only the logs show that it does no work.
+If every query of a process fails, its connection still looks busy. Only the logs show that it does no work.
 """
 
 from __future__ import annotations
@@ -26,7 +26,8 @@ _LEEWAY_NS: Final = 2 * NS_PER_S
 _ENTRY: Final = re.compile(r"\b(ERROR|STATEMENT|FATAL|WARNING|LOG|CONTEXT(?=:.* at RAISE)):  (.*(?:\n\t.*)*)")
 """Matches the log entries that are needed to pair an ERROR with the STATEMENT that follows it.
 
-It also matches the CONTEXT of a RAISE, so that an error which the program's own function raises stays unpaired.
+It also matches the CONTEXT line of a RAISE. That line then separates the ERROR from its STATEMENT, so an error that
+the program's own SQL function raises is ignored.
 """
 _VALUES: Final = re.compile(r'"[^"]*"|\d+')
 _NOT_THE_PROGRAMS: Final = re.compile(
@@ -77,7 +78,9 @@ class ServerErrors:
         return ""
 
     def new_series(self, since_ns: int, fault_ns: int, pause_ns: int) -> Iterator[ErrorSeries]:
-        """Yield each series of errors after the fault, for the kinds of error that did not occur in the steady state.
+        """Yield each series of errors since the fault at ``fault_ns``.
+
+        A kind of error is skipped if it also occurred in normal operation, between ``since_ns`` and ``fault_ns``.
 
         Args:
             pause_ns: The longest normal pause in the program's activity. A gap well above this ends a series.

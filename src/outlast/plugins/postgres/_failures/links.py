@@ -14,11 +14,12 @@ from outlast.systems.assessment import FailureMode
 _UP_S: Final = 3
 """The seconds between two network cuts. It is short, so that the cluster has not recovered from the first cut."""
 _PROMOTION_S: Final = 2
-"""Roughly how long a manager needs to choose a standby after it has given up on the primary."""
+"""Roughly how long a cluster manager needs to choose a standby after it has given up on the primary."""
 _VRRP_CUTS: Final = (4.25, 4.5, 4.75, 5)
 """The length of each network cut, in VRRP advert intervals.
 
-A backup host takes over the address within four intervals, and the cuts end at different points in the fifth.
+A backup host takes over the virtual IP within four intervals. Each cut ends at a different point of the fifth
+interval.
 """
 
 
@@ -39,7 +40,7 @@ def standby_link_cut(catalog: ClusterCatalog, name: str, title: str) -> FailureM
 def dcs_link_cut(catalog: ClusterCatalog, name: str, title: str) -> FailureMode:
     """Return a failure that cuts the primary off from the DCS.
 
-    Both keeping the primary and replacing it are correct.
+    The cluster manager may either keep the primary or replace it. Both outcomes are accepted.
     """
     cut = step("net_partition", "primary", catalog._takeover_s(), kind="dcs-only")
     duration_s = START_S + catalog._takeover_s() + WATCH_S
@@ -57,7 +58,8 @@ def flaps_around_timeouts(catalog: ClusterCatalog, name: str, title: str) -> Fai
 
 
 def _flap_lengths_s(catalog: ClusterCatalog) -> tuple[float, ...]:
-    # The cuts heal before the primary steps down, while it steps down, and as its lease expires.
+    # The three cuts heal at different times: before the primary steps down, while it steps down, and as its leader
+    # key in the DCS expires.
     if catalog.loop_s:
         tolerated_s = catalog.tolerated_s()
         return tolerated_s / 2, tolerated_s + catalog.loop_s, catalog._circumstances.lease_s
@@ -67,14 +69,17 @@ def _flap_lengths_s(catalog: ClusterCatalog) -> tuple[float, ...]:
 
 
 def virtual_address_flaps(catalog: ClusterCatalog, name: str, title: str) -> FailureMode:
-    """Return a series of partitions, after each of which two hosts hold the virtual address and one must release it.
+    """Return a failure that partitions one keepalived host several times.
 
-    Whether the clients learn the right holder depends on which host advertises first. Any keepalived host will do, so
-    the primary's host is not cut off: its manager might not tolerate that.
+    After each partition, two hosts hold the virtual IP, and one of them must release it.
+
+    Whether the clients end up at the host that keeps the address depends on which host advertises first. Cutting
+    off any keepalived host has this effect. The primary's host is avoided, because its cluster manager might not
+    tolerate the partition.
     """
     advert_s = catalog._circumstances.advert_s
     host = next(host for host in catalog._circumstances.vrrp_hosts if host != catalog.spec.primary().name)
-    # Doubled, because TCP retransmissions back off exponentially.
+    # The downtime limit allows twice the longest cut, because TCP retransmissions back off exponentially.
     limit_s = 2 * max(_VRRP_CUTS) * advert_s + 4
     period_s = math.ceil((limit_s + 2) / advert_s) * advert_s
     steps = [

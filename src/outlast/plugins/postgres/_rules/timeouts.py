@@ -157,7 +157,10 @@ def check_short_statement_timeout(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_streaming_delay(deployment: Deployment) -> Iterator[Problem]:
-    """Report a long ``max_standby_streaming_delay``. A promotion first replays all WAL, which queries can block."""
+    """Report a long ``max_standby_streaming_delay``.
+
+    A standby must replay all its WAL before it is promoted, and a query can block the replay for that long.
+    """
     return _long_waits(deployment, "max_standby_streaming_delay", 60)
 
 
@@ -198,5 +201,8 @@ def check_checkpoints(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_wal_retry(deployment: Deployment) -> Iterator[Problem]:
-    """Report a long ``wal_retrieve_retry_interval``. Synchronous commits block until the standby reconnects."""
+    """Report a long ``wal_retrieve_retry_interval``.
+
+    A standby can wait that long before it reconnects. If commits wait for that standby, they block meanwhile.
+    """
     return _long_waits(deployment, "wal_retrieve_retry_interval", 30)

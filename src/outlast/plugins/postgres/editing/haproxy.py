@@ -23,12 +23,12 @@ _RELOAD: Final = untested(
 
 
 class HaproxyEditor(ConfigEditor):
-    """The editor of haproxy.cfg. It leaves ``defaults`` alone, because other services share them."""
+    """The editor of haproxy.cfg. It does not change ``defaults`` sections, because other services share them."""
 
     formats = ("haproxy",)
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Yield the files with the change applied to the backends whose servers were imported as nodes."""
+        """Yield the files' new texts. Only backends with a server that was imported as a database node are changed."""
         if not change.named("haproxy"):
             return
         servers = {(at.file, at.line) for at in change.origins.get(("nodes",), ())}

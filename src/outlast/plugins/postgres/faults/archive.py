@@ -51,7 +51,7 @@ class MakeBackup(Fault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Record the existing backups."""
+        """Record the existing backups, so that ``effective`` can recognise the new one."""
         return Injection(self.name, targets, params, {"there": await _labels(cluster)})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
@@ -101,7 +101,11 @@ class ArchiveSilent(SqlFault):
         return Effect(True, f"archive_command on {', '.join(injection.targets)} is {SILENT}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Detect that the fault has ended, including when a former primary lost the setting in a rewind or a clone."""
+        """Return how the fault has ended, or None if it is still active.
+
+        If the target is a standby by then, the ending is ``RECOVERED``: a former primary loses the setting when it
+        is rewound or cloned from the new primary.
+        """
         (target,) = injection.targets
         end = await super().ended(cluster, injection)
         if end is not None and (await one_row(cluster, target, IS_STANDBY))[0]:
@@ -133,7 +137,7 @@ class ArchiveLost(SqlFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Choose the current WAL segment, which any restore from an existing backup to a later time needs."""
+        """Choose the current WAL segment for deletion. Restoring an existing backup to a later time needs it."""
         (segment,) = await one_row(cluster, targets[0], _SEGMENT)
         return Injection(self.name, targets[:1], params, {"segment": segment})
 

@@ -23,7 +23,8 @@ _REFUSALS: Final = ("too many clients", "remaining connection slots are reserved
 class ConnectionsExhausted(OnServers, AgentFault):
     """Opens as many connections as the server allows. Existing sessions continue, but new clients are rejected.
 
-    That includes the cluster manager, because a connection takes a slot before the server has authenticated it.
+    Even the cluster manager's new connections are rejected, because a connection takes a slot before the server has
+    authenticated it.
     """
 
     name = "connections_exhausted"
@@ -45,9 +46,10 @@ class ConnectionsExhausted(OnServers, AgentFault):
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Start the agent that holds the connections on each target.
 
-        A server that Outlast did not configure may use any port, may ask for a password on only one of its
-        addresses, and may admit only the application's role. The agent therefore gets that server's port, both
-        addresses, and the application's role and database.
+        If the hosts run their own services (``HasSealedHosts``), Outlast did not configure the server. It may use
+        any port, may ask for a password on only one of its addresses, and may admit only the application's role.
+        The agent then gets the server's port, both the loopback and the host's address, and the application's role
+        and database.
         """
         for target in injection.targets:
             params = dict(injection.params)

@@ -1,4 +1,4 @@
-"""Helpers for faults inside PostgreSQL: a base class, and superuser queries that bypass all routes."""
+"""Helpers for faults inside PostgreSQL: a base class, and superuser queries sent directly to a node."""
 
 from __future__ import annotations
 
@@ -59,4 +59,4 @@ async def one_row(
 
 
 one = one_row
-"""An alias for the released name in ``outlast.faults.sql``."""
+"""The former name of ``one_row``. It is kept because earlier releases exported it."""

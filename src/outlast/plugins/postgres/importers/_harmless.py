@@ -42,7 +42,7 @@ user's server from starting too.
 LOGGING: Final = re.compile(
     r"log([_-]\w+|file|dir|ging_collector)|syslog\w*|verbose|debug_level|print_timestamp|stats_period"
 )
-"""Matches the logging settings of a proxy or a manager."""
+"""Matches the names of the logging settings of a proxy or a cluster manager."""
 
 KUBERNETES_HARMLESS: Final = (
     r"(.*\.)?(metadata|teamId|description|(pod|common)?([lL]abels|[aA]nnotations)|monitoring|metrics|size"
@@ -52,7 +52,7 @@ KUBERNETES_HARMLESS: Final = (
 
 
 def is_harmless_key(key: Path) -> bool:
-    """Return whether the lab may use another value for a key of the cluster file."""
+    """Return whether a cluster file key is harmless: the lab may use a different value than the user does."""
     if key[:2] == ("postgresql", "parameters"):
         return PARAMETERS.fullmatch(str(key[-1])) is not None
     return key[0] in ("user", "database", "ports") or LOGGING.fullmatch(str(key[-1])) is not None
@@ -61,8 +61,8 @@ def is_harmless_key(key: Path) -> bool:
 def is_password(name: str) -> bool:
     """Return whether a setting holds a password or names a file of them. The lab generates its own passwords.
 
-    A match marks the omitted setting as harmless, so this test is narrower than ``is_secret``. For example, an
-    omitted access key may change how the cluster behaves.
+    A password that the import leaves out counts as harmless. Other secrets, such as an access key, may change how
+    the cluster behaves if they are left out. This test is therefore narrower than ``is_secret``.
     """
     return (
         re.search(r"(pass(word|wd|file)?|authkey|token)(_file|_superuser|_admin|_standby|\d+)?$", name, re.I)

@@ -31,7 +31,10 @@ def naming_templates(sources: Sequence[Source]) -> Iterator[None]:
 
 
 def check_templates(draft: Draft, sources: Sequence[Source]) -> None:
-    """Raise ConfigError if an imported setting holds a placeholder. Warn about placeholders on other used lines."""
+    """Raise ConfigError if an imported setting holds a placeholder.
+
+    Warn about the placeholders on any other line that the import used, or would have used once it was filled in.
+    """
     for value, at in draft.settings.values():
         if placeholder := placeholder_in(value):
             raise unfilled(placeholder, file=at.file, line=at.line, key=at.key or None)

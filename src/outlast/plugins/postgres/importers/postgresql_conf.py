@@ -21,7 +21,10 @@ from outlast.plugins.postgres.importers.synchronous import parse_standby_names, 
 
 AUTO_CONF: Final = "postgresql.auto.conf"
 IN_POSTGRESQL_CONF: Final = "set in postgresql.conf, which was not imported"
-"""A reason to pass to ``Draft.unknown``. It is cancelled if a postgresql.conf is imported too."""
+"""The reason that other importers give when a setting is unknown because it is in postgresql.conf.
+
+If a postgresql.conf is imported too, the ``Draft.unknown`` entries with this reason are cancelled.
+"""
 _NAMES: Final = "synchronous_standby_names"
 _TYPICAL: Final = re.compile(
     r"^[ \t]*(wal_level|max_wal_senders|shared_buffers|hot_standby|primary_conninfo|max_connections|standby_mode"
@@ -49,7 +52,7 @@ class PostgresqlImporter:
         return named is not None or _TYPICAL.search(source.text) is not None
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Import the settings, and the manager and nodes that they imply if no other file names any."""
+        """Import the file's settings. Also infer the cluster manager and the nodes, unless other files name them."""
         lines = _server_lines(draft, _with_siblings(source))
         if not lines:
             draft.warn(At(source.file, None, ""), "this file sets no parameters", harmless=True)
@@ -65,7 +68,7 @@ class PostgresqlImporter:
 
 
 def _note_missing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None:
-    """Record the differences where a server's configuration lacks, or gets wrong, something that the lab sets."""
+    """Record how the lab will differ from the user's server, where a setting that the lab needs is missing or wrong."""
     if "listen_addresses" not in lines:
         draft.differ(
             at,
@@ -93,12 +96,15 @@ def _note_missing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None
 
 
 def take_server_lines(draft: Draft, lines: Mapping[str, Assignment]) -> None:
-    """Import all the settings of one server whose node and manager the caller knows."""
+    """Import all the settings of one server, without inferring the nodes or the cluster manager from them."""
     _take_settings(draft, lines, is_complete=True)
 
 
 def _with_siblings(source: Source) -> list[Source]:
-    """Return ``source`` and the sibling files that a server reads with it, so that any of them imports the same way."""
+    """Return ``source`` and the other configuration files in its directory that PostgreSQL reads with it.
+
+    The import then gives the same result whichever of these files the user passed.
+    """
     names, path = ("postgresql.conf", AUTO_CONF, "recovery.conf"), Path(source.file)
     if path.name not in names:
         return [source]

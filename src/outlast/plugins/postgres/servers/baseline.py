@@ -94,7 +94,8 @@ class Baseline:
 
     Attributes:
         objects: The type and name of each object in the application's database.
-        facts: The settings and contents that must not change, keyed by where they were read.
+        facts: The settings and contents that must not change. The key is where they were read: a node's name, "the
+            database" or "the data files".
     """
 
     spec: ClusterSpec

@@ -54,7 +54,7 @@ def failovers(looks: Sequence[Survey], wal_bytes_per_s: float | None) -> tuple[E
     for primary in looks:
         for standby in primary.standbys:
             if standby.state is None:
-                continue  # The row is hidden from this user.
+                continue  # This database user may not see the standby's state.
             loss = _loss(primary, standby, wal_bytes_per_s)
             known = worst.get(standby.name)
             if known is None or (known.acked_safe, -(known.bytes or 0)) > (
@@ -68,7 +68,10 @@ def failovers(looks: Sequence[Survey], wal_bytes_per_s: float | None) -> tuple[E
 
 
 def best(primary: Survey, losses: Sequence[ExpectedLoss]) -> ExpectedLoss:
-    """Return the smallest loss, or a result that explains why no standby can be promoted."""
+    """Return the first of ``losses``, which ``failovers`` has sorted with the best standby first.
+
+    If there are none, return a result that explains why no standby can be chosen.
+    """
     if losses:
         return losses[0]
     if REPLICATION in primary.refused:
@@ -111,7 +114,8 @@ def _safety(primary: Survey, standby: SeenStandby) -> tuple[bool, str]:
         )
     if standby.sync not in WAITED_FOR:
         return False, f"commits wait for another standby, not this one (sync_state: {standby.sync})"
-    # An archiver cannot be promoted, but its confirmation counts towards the quorum like any other.
+    # Also count the WAL consumers that are not standbys, such as a WAL archiver. An archiver cannot be promoted,
+    # but its confirmation counts towards the quorum like any other.
     voters = sum(sender.sync == "quorum" for sender in (*primary.standbys, *primary.consumers))
     if standby.sync == "quorum" and voters > standbys_required(names):
         return (

@@ -1,4 +1,7 @@
-"""Health check for routes. It runs a query, because a proxy can accept connections and still reject every client."""
+"""Checks that clients can reach the database through a proxy.
+
+The check runs a query, because a proxy can accept connections and still reject every client.
+"""
 
 from __future__ import annotations
 
@@ -18,8 +21,8 @@ async def answers_query(cluster: Cluster, ways: Iterable[tuple[str, str]]) -> bo
     """Return whether a query as the application's user succeeds through a proxy.
 
     Args:
-        ways: Pairs of a published port's name and a database. They are tried in order until one succeeds, and
-            each attempt is limited to about ``QUERY_TIMEOUT_S``.
+        ways: The ways to connect, each a pair of the name of a port that the lab publishes and a database name.
+            They are tried in order until one succeeds, and each attempt is limited to about ``QUERY_TIMEOUT_S``.
     """
     user = cluster.spec.user
     for name, database in ways:

@@ -1,6 +1,6 @@
-"""Runs a soak in the run loop.
+"""Runs a soak test: repeated failovers under load, with regular comparisons of the nodes' data.
 
-It executes and logs each scheduled step, and gives a verdict even after an early end.
+The runner executes and logs each scheduled step. It gives a verdict even if the soak ends early.
 """
 
 from __future__ import annotations
@@ -48,14 +48,14 @@ from outlast.timeout_scaling import scaled
 from outlast.units import NS_PER_S
 
 PREPARE_S: Final = 15.0
-"""How long before its promotion an ineligible node is made eligible.
+"""How many seconds before its planned promotion a node is made a failover candidate, if it is not one already.
 
 This is a little longer than the slowest loop of any cluster manager, so that the manager notices in time.
 """
 
 TICK_S: Final = 1.0
 OBSERVATIONS_A_NODE: Final = 3600
-"""The approximate number of observations that are kept for a node whose state does not change.
+"""Roughly how many samples of a node's state are kept over the whole soak, if that state does not change.
 
 The limit keeps memory use from growing with the soak's duration.
 """
@@ -83,7 +83,7 @@ _ORDER: Final = ("prepare", "readers", "failover", "validation")
 
 
 class Director(RunDriver):
-    """Runs one soak. ``progress`` displays the status line, and all other output goes to ``diary``."""
+    """Runs one soak test. ``progress`` displays the status line, and ``diary`` logs all other output."""
 
     def __init__(
         self,
@@ -125,12 +125,13 @@ class Director(RunDriver):
         primary = self._first_primary = (await cluster.view()).primary or cluster.spec.primary().name
         nodes = promotable(cluster.spec, isinstance(cluster, HasCandidates))
         targets = rotation(nodes, primary, len(self._times.failovers()))
-        # A cluster that restricts faults allows at most a switchover, never a forced promotion.
+        # Some clusters restrict which faults may be injected. They allow at most a switchover, never a forced
+        # promotion.
         is_guarded = isinstance(cluster, GuardsFaults)
         self._targets = (ANY_STANDBY,) * len(targets) if is_guarded else targets
         drill = soak_drill(self._times, self._targets, self._request.drill_overrides)
-        # Validate the timeline only on a cluster that restricts faults. The validation rejects a failover to a
-        # read-only node, but the rotation makes such a node eligible before it promotes it.
+        # Check the timeline only on a cluster that restricts faults. Elsewhere the check would wrongly reject a
+        # failover to a read-only node, although the soak makes such a node eligible before promoting it.
         prepared = prepare_drill(plan_drill(drill, cluster.spec), cluster, check_timeline=is_guarded)
         if isinstance(cluster, ConfinesLoad):
             await cluster.prepare_load()  # Report a missing privilege as an error, not as a failed soak.
@@ -148,7 +149,7 @@ class Director(RunDriver):
         return self._faults
 
     def watching(self) -> contextlib.AbstractAsyncContextManager[None]:
-        """Return a context in which Outlast acts as the operator, if the system has no cluster manager."""
+        """Return a context in which Outlast acts as the human operator, if the system has no cluster manager."""
         return operator(self._cluster, self._diary.line)
 
     async def start_load(self) -> int:
@@ -166,7 +167,7 @@ class Director(RunDriver):
         for due in self._schedule(self._targets):
             await self._wait(due.at_s)
             if self._elapsed_s() >= self._times.duration_s + OVERRUN_MAX_S:
-                break  # The criteria report the skipped steps as missing.
+                break  # The soak's pass criteria report the skipped steps as missing.
             await self._do(due, reader)
         await self._wait(self._times.duration_s)
 
@@ -184,7 +185,7 @@ class Director(RunDriver):
         return True
 
     async def review(self, record: RunRecord) -> tuple[RunRecord, More]:
-        """Validate once more, and add the soak's own criteria and figures."""
+        """Compare the nodes once more, and add the soak's own pass criteria and measurements to the run's result."""
         if record.complete and not record.trouble:
             await self._last_look()
         counted = figures.Counted(
@@ -235,7 +236,7 @@ class Director(RunDriver):
                 self._diary.line(record.evidence, "WARNING")
         else:
             self._diary.line(f"⚠ {due.target} was not promoted: {record.evidence}", "WARNING")
-        with contextlib.suppress(ClusterError):  # This is retried at the end.
+        with contextlib.suppress(ClusterError):  # This is retried when the soak ends.
             await self._rotation.put_back(but=(due.target,))
 
     async def _validate(self) -> None:
@@ -244,9 +245,10 @@ class Director(RunDriver):
         self._report(at_s, await self._validator.look())
 
     async def _last_look(self) -> None:
-        """Validate once more after the writes have stopped, and report the result only if there is a problem.
+        """Compare the nodes once more after the writes have stopped, and report the result only if there is a problem.
 
-        The final read detects the same problems, but cannot identify the rows on a damaged page.
+        The standard read of all data at the end of a run detects the same problems, but cannot identify the rows on
+        a damaged page.
         """
         at_s = self._elapsed_s()
         try:
@@ -257,7 +259,7 @@ class Director(RunDriver):
             self._report(at_s, look)
 
     def _report(self, at_s: float, look: Validation) -> None:
-        """Record a validation and log its report."""
+        """Record the result of one comparison of the nodes, and log it."""
         self._looks.append((at_s, look))
         say, left = self._diary.line, max(0.0, self._times.duration_s - at_s)
         say(f"--- VALIDATION REPORT (Elapsed: {at_s:.0f}s / Remaining: {left:.0f}s) ---", "REPORT")
@@ -332,7 +334,7 @@ class Director(RunDriver):
             )
 
     def _more(self, history: History, counted: figures.Counted) -> tuple[list[Finding], dict[str, JSON]]:
-        """Return the soak's own findings and figures."""
+        """Return the results of the soak's own pass criteria, and its measurements."""
         without_reads, with_reads = figures.writer_latencies(history, counted.readers_ns)
         self._figures = figures.SoakFigures(
             times=self._times,
@@ -350,7 +352,7 @@ class Director(RunDriver):
         return figures.criteria(counted, history.faults), {"soak": self._figures.to_document()}
 
     def _last_primary(self, history: History) -> str | None:
-        """Return the primary at the final read, or else at the last validation that found a primary."""
+        """Return the primary at the end of the run. If that is unknown, return the last one that a validation saw."""
         if history.final is not None:
             return history.final.primary
         return next((look.primary for _, look in reversed(self._looks) if look.primary is not None), None)

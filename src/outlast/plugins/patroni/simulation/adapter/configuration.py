@@ -10,7 +10,10 @@ from outlast.plugins.patroni.simulation.model.environment import ServerSettings
 
 
 class PatroniConfig(dict[str, Any]):
-    """A node's file merged with the dynamic configuration, which never changes during a run."""
+    """Replaces Patroni's ``Config``. It holds a node's configuration file merged with the dynamic configuration.
+
+    The dynamic configuration never changes during a simulated run.
+    """
 
     dynamic_configuration: Mapping[str, Any]
     set_dynamic_configuration = save_cache = build_effective_postgresql_configuration = staticmethod(nothing)
@@ -59,7 +62,7 @@ class ServerConfigHandler:
             self.set_synchronous_standby_names(self._strict_placeholder)
 
     def write_postgresql_conf(self, _configuration: object = None) -> None:
-        """Write the settings to disk."""
+        """Write the settings to the simulated server's configuration files."""
         self._server.files = ServerSettings(self._upstream, self._standby_names or "")
 
     def set_synchronous_standby_names(self, names: str | None) -> bool:

@@ -1,4 +1,4 @@
-"""Runs the cycles of Patroni's HA loop, and skips repeated idle ones, which would take most of the CPU time."""
+"""Runs Patroni's HA loop in the simulation. Repeated idle cycles are skipped, as they would take most CPU time."""
 
 from __future__ import annotations
 
@@ -11,14 +11,17 @@ from outlast.plugins.patroni.simulation.adapter.context import Context
 _ROUND_S: Final = 0.003
 """The simulated CPU time of one HA cycle in seconds, excluding its requests."""
 _IDLE_ROUND_MAX_S: Final = 0.09
-"""The longest duration, in seconds, of a cycle that may be skipped. A longer one waited for something."""
+"""The longest an idle cycle may take, in simulated seconds, for its repeats to be skipped.
+
+A cycle that took longer was waiting for something.
+"""
 
 
 class HaRounds:
     """Runs each HA cycle, unless the previous one was idle and none of its inputs have changed.
 
-    Such a cycle would make the same decision, so only its effects are applied: the lease is renewed, and the
-    leader feeds its watchdog and publishes its WAL position.
+    A skipped cycle would have made the same decision again, so only its effects are applied: the node's etcd lease
+    is renewed, and the leader feeds its watchdog and publishes its WAL position.
 
     Attributes:
         idle_at: The start time of the last cycle if that cycle was idle, and otherwise 0.
@@ -28,7 +31,8 @@ class HaRounds:
         self._context = context
         self._ha = ha
         self._run_cycle: Callable[[], str] = ha.run_cycle
-        # These locks are acquired most often and never held while a task blocks, so the faster native lock is safe.
+        # Use a native lock for Patroni's two most frequently acquired locks, because it is faster. This is safe,
+        # because they are never held while a simulated task blocks.
         ha._leader_expiry_lock = ha._async_executor._scheduled_action_lock = threading.RLock()
         self._outcome = ""
         self._is_repeatable = False

@@ -1,4 +1,4 @@
-"""What the parts of the model share: the cluster's settings, the clock, the network and the record of events."""
+"""The state that all parts of the simulated cluster share: settings, clock, network and recorded events."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ class Surroundings(ABC):
     Call ``advance`` before you read or change a WAL position, and ``refresh`` after any other change.
 
     Attributes:
-        changes: Notified by each refresh.
+        changes: A signal that is notified on each call of ``refresh``.
         events: The time, node and text of each event that reports show.
     """
 

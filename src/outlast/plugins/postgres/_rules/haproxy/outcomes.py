@@ -16,7 +16,8 @@ HaproxyCheck = Callable[[HaproxyConfig, Deployment], Iterable[Problem]]
 def in_each_outcome(check: HaproxyCheck) -> Callable[[Deployment], Iterator[Problem]]:
     """Wrap a check so that it runs on every HAProxy and ``.if`` outcome.
 
-    A problem is certain only if all outcomes have it.
+    An outcome is the configuration that results from one choice of branches for the ``.if`` conditions that Outlast
+    cannot evaluate. A problem is marked as certain only if it is certain in every outcome.
     """
 
     @wraps(check)

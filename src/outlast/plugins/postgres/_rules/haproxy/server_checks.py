@@ -1,4 +1,4 @@
-"""Rules for how HAProxy checks each server for writes, and what it does when a check fails."""
+"""Rules for HAProxy's health checks of the servers that receive writes, and for what a failed check does."""
 
 from __future__ import annotations
 
@@ -151,7 +151,7 @@ def check_short_intervals(haproxy: HaproxyConfig, deployment: Deployment) -> Ite
 def _asked_over_http(
     haproxy: HaproxyConfig, deployment: Deployment
 ) -> Iterator[tuple[HaproxyBackend, Server, DatabaseNode]]:
-    """Yield the servers with an HTTP check whose nodes have Patroni's REST API."""
+    """Yield each write-backend server with an HTTP check whose node has Patroni's REST API and may be promoted."""
     for backend, server, node in candidates(haproxy, deployment):
         connect = backend.section.role_step.connect
         is_known = not connect or (connect.is_certain and "addr" not in connect.words)
@@ -190,8 +190,9 @@ def check_check_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterato
         if node.api_port in map(section.check_port, backend.servers) or port is None:
             is_certain = server.is_certain
         else:
-            # If both the check port and the server port differ from the node's, the backend may belong to another
-            # cluster.
+            # No check in this backend goes to the node's API port. The problem is certain only if the check uses
+            # Patroni's default port, and the server line points at this node's PostgreSQL port or at a pooler.
+            # Otherwise the backend may belong to another cluster.
             is_certain = port == PATRONI_PORT and (server.port == node.port or server.is_pooler)
         fix = None if stated else set_option(server.at, "port", str(node.api_port))
         yield Problem(setting_at(server.at), {"port": node.api_port}, fix, is_certain and server.is_certain)
@@ -219,8 +220,8 @@ def check_check_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterato
 def check_tls(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
     """Report a health check that uses TLS when Patroni does not, or the reverse.
 
-    The first case is uncertain, because an environment variable that is not in the files may give Patroni a
-    certificate.
+    A TLS check against a Patroni without a certificate is reported as uncertain, because an environment variable
+    that is not in the files may give Patroni a certificate.
     """
     for backend, server, node in _asked_over_http(haproxy, deployment):
         section = backend.section

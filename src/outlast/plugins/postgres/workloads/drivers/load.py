@@ -1,4 +1,7 @@
-"""Configures the ``drivers`` workload's workers: one for each setup that can run on the client host."""
+"""Configures the ``drivers`` workload's workers: one for each setup that can run on the client host.
+
+A setup is a database driver with one set of settings, such as ``pgx-hardened``.
+"""
 
 from __future__ import annotations
 
@@ -24,15 +27,15 @@ from outlast.timeout_scaling import scaled
 from outlast.workloads.config import WorkerConfig
 
 IDS_PER_SETUP: Final = 10**14
-"""The size of each setup's range of order IDs.
+"""How many order IDs are reserved for each setup (a database driver with one set of settings).
 
 The first range is reserved for the user's own program. All IDs fit in a JavaScript number.
 """
 LOOK_TIMEOUT_S: Final = 10.0
 CLIENTS_MAX: Final = 4
-"""The maximum number of clients for each setup.
+"""The maximum number of clients for each setup (a database driver with one set of settings).
 
-With more clients, the kit would exhaust PostgreSQL's default of 100 connections.
+With more clients, all the setups together would exhaust PostgreSQL's default of 100 connections.
 """
 
 
@@ -56,8 +59,8 @@ async def driver_configs(
 ) -> list[WorkerConfig]:
     """Build the programs, copy them to the host, and return a configuration for each setup.
 
-    Setups without a toolchain are omitted, and the ``reconnect`` checker reports them as skipped. Raises
-    UnavailableError if no setup can run.
+    A setup is a database driver with one set of settings. Setups whose program cannot be built or run here are
+    omitted, and the ``reconnect`` checker reports them as skipped. Raises UnavailableError if no setup can run.
     """
     base = replace(base, dsn=await _bare_dsn(cluster, base.dsn))
     clients = min(max(1, spec.clients.follow), CLIENTS_MAX)
