@@ -32,6 +32,7 @@ from outlast.plugins._stack.versions.postgres_features import (
     socket_links,
     substitute_features,
 )
+from outlast.plugins._stack.versions.upgrade import UPGRADE_KEY
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.report._lab_differences import lab_differences_in, run_entries
 from outlast.sdk import FindingKind, ObservedSymptom, Remedy
@@ -105,6 +106,32 @@ def test_a_malformed_or_contradictory_line_is_refused_with_its_number(line):
     with pytest.raises(ConfigError) as raised:
         read_stack(["site"])
     assert (raised.value.file, raised.value.line) == ("site/versions.txt", 2)
+
+
+def loose_files(versions):
+    shutil.copytree(Path(__file__).parents[3] / "examples/patroni", "loose")
+    Path("loose/versions.txt").write_text(versions)
+
+
+@pytest.mark.parametrize("sources", [["loose"], ["loose/patroni.yml", "loose/versions.txt"]])
+def test_versions_among_loose_files_are_used_and_saved(sources):
+    loose_files("db1 patroni: patroni 3.0.2\n")
+    assert outlast_in_process("import", *sources, "--hosts", "saved").code == 0
+    for stack in (read_stack(sources), read_stack(["saved"])):
+        assert stack.hosts[0].versions == {"patroni": "3.0.2"}
+
+
+def test_a_fix_upgrades_the_patroni_of_loose_files():
+    loose_files("db1 patroni: patroni 3.0.2\n")
+    (change,) = changes_of(load_cluster("loose"), {UPGRADE_KEY: "4.1.6"})
+    assert change.file == "loose/versions.txt" and "+db1 patroni: patroni 4.1.6" in change.diff
+
+
+def test_another_tools_versions_file_is_not_an_error():
+    loose_files("1.4.0\n")
+    stack = read_stack(["loose"])
+    assert stack.versions_file is None
+    assert not any(difference.decisive for difference in stack.differences)
 
 
 def test_each_host_runs_its_fetched_patroni_and_the_sync_mode_follows():

@@ -22,7 +22,7 @@ from outlast.plugins._deployment.discovery.walk import ListedFile
 _BY_CONVENTION: Final = re.compile(
     r"(.*/)?(\.?(pgpass|pcppass|pgpoolkey)|pg_ident\.conf|pg_ctl\.conf|start\.conf|pgbackrest\.conf|userlist\.txt"
     r"|[^/]*(pcp\.conf|pool_passwd|pool_hba\.conf|first-boot\.sh|postgresql\.base\.conf)|pgpool_remote_start"
-    r"|[^/]*repmgrd([._-]?(default|env))?|[^/]*\.service\.d/[^/]*\.conf|conf\.d/[^/]*\.conf)"
+    r"|versions\.txt|[^/]*repmgrd([._-]?(default|env))?|[^/]*\.service\.d/[^/]*\.conf|conf\.d/[^/]*\.conf)"
 )
 _ABSOLUTE_PATH: Final = re.compile(r"(?<![\w/.}$])/[\w./@+-]+")
 _RELATIVE_PATH: Final = re.compile(

@@ -24,6 +24,7 @@ from outlast.plugins._stack.loose.patroni import place_patroni
 from outlast.plugins._stack.loose.proxies import backends, learn_addresses, place_pgpool_files, place_proxies
 from outlast.plugins._stack.loose.servers import place_backends, place_repmgr
 from outlast.plugins._stack.loose.site import LooseSite
+from outlast.plugins._stack.versions.listing import is_version_listing, read_versions
 from outlast.sdk import ConfigError
 
 _MANAGERS: Final = {"patroni": place_patroni, "repmgr": place_repmgr, "pgpool": place_backends}
@@ -43,6 +44,9 @@ def place_cluster(cluster: LooseCluster, origin: str, *, for_review: bool = Fals
     site = LooseSite(stack, files)
     if not place_containers(site, cluster.other_services):
         _place_by_address(site, manager)
+    if listing := next((loose.file for loose in files if is_version_listing(loose.file)), None):
+        site.placed.add(listing.origin)
+        read_versions(stack, listing)
     for loose in files:
         if loose.file.origin not in site.placed and loose.code.strip():
             site.note(

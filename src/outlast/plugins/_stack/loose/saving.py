@@ -10,7 +10,7 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from outlast.history._lab_differences import LabDifference
-from outlast.plugins._deployment.hosts import LIVE_SETTINGS, HostFile, Stack
+from outlast.plugins._deployment.hosts import LIVE_SETTINGS, VERSIONS_FILE, HostFile, Stack
 from outlast.plugins._stack.directory import read_file
 from outlast.sdk import ConfigError
 
@@ -37,6 +37,8 @@ def save(stack: Stack, directory: str) -> None:
     )
     if stack.live_settings:
         files[LIVE_SETTINGS] = stack.live_settings
+    if stack.versions_file:
+        files[VERSIONS_FILE] = stack.versions_file
     try:
         with TemporaryDirectory(dir=Path(directory).absolute().parent) as scratch:
             root = Path(scratch, "hosts")

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
+from pathlib import Path
 from typing import Final
 
-from outlast.plugins._deployment.hosts import HostFile, Stack
+from outlast.plugins._deployment.hosts import VERSIONS_FILE, HostFile, Stack
 from outlast.plugins._deployment.releases import version_number
 from outlast.sdk import At
 
@@ -17,6 +18,13 @@ _PROGRAMS: Final = {
     "pgpool2": "pgpool",
 }
 """Maps the alternative names of programs in versions.txt to the names that Outlast uses."""
+
+
+def is_version_listing(file: HostFile) -> bool:
+    """Return whether a file is a ``versions.txt`` in this format. Other tools use the same name for their own files."""
+    if Path(file.origin).name != VERSIONS_FILE:
+        return False
+    return any(_LINE.fullmatch(line.strip()) for line in file.text.splitlines() if not line.startswith("#"))
 
 
 def read_versions(stack: Stack, file: HostFile) -> None:
