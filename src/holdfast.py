@@ -63,7 +63,10 @@ def _successor(name: str) -> str:
 
 
 def _names(alias: str) -> list[str]:
-    """Return the public names of a ``holdfast`` module, without pytest hooks, which would be registered twice."""
+    """Return the public names of a ``holdfast`` module.
+
+    Names that start with ``pytest_`` are left out, because pytest would register those hooks twice.
+    """
     module = import_module(_successor(alias))
     names = set(getattr(module, "__all__", None) or dir(module))
     names |= {old for old, new in _RENAMED.items() if new in names}

@@ -1,9 +1,9 @@
 """Detects an overloaded machine. Timing verdicts are unreliable on such a machine, so they become ``invalid``.
 
-Overload never explains data loss, split brain or replicas that differ, because delays cannot cause them. A
-failure also stands if the limit was missed by more than the measured delays explain, or if the failure cannot be
-compared with those delays. ``overload_delay`` makes that comparison. Overload never excuses an explicit refusal
-either.
+Overload never explains data loss, split brain or replicas that differ, because delays cannot cause them. A failed
+check also stays failed if it missed its limit by more than the measured delays explain, or if its result cannot be
+compared with those delays. The module ``overload_delay`` makes that comparison. Finally, a check stays failed if
+the server's explicit refusals of clients alone exceed its limit.
 """
 
 from __future__ import annotations
@@ -80,10 +80,11 @@ def too_busy(
 def outage_grace_s(
     lateness: Lateness, faults: tuple[FaultRecord, ...], since_ns: int, until_ns: int
 ) -> float:
-    """Return how long beyond its limit to wait for the end of an outage that spans ``since_ns`` to ``until_ns``.
+    """Return how many seconds past its usual timeout a run should wait for an outage to end.
 
-    An outage that never ends is never attributed to overload, so the run must wait long enough for an outage that
-    overload has prolonged to end.
+    The wait began at ``since_ns``, and the timeout passed at ``until_ns``. The result is 0 unless the machine was
+    overloaded. The extra wait is needed because overload may have prolonged the outage, and an outage whose end the
+    run never sees is not attributed to overload.
     """
     if not too_busy(lateness, faults, since_ns - PAD_NS, until_ns, 2 * PAD_NS):
         return 0.0
@@ -104,9 +105,10 @@ def excused(
 
     Args:
         start_ns: When the workload started. The times in the evidence are relative to this time.
-        history: The run's history, which is needed to explain failed operations, promotions and a slow
-            recovery.
-        model_s: The downtime that the manager's timeouts allow, which is needed to explain promotions.
+        history: The run's history. Without it, overload cannot be shown to explain failed operations, promotions or
+            a slow recovery.
+        model_s: The downtime that the cluster manager's timeouts allow. It is needed to decide whether overload
+            explains a promotion.
     """
     if lateness is None or not lateness.samples or finding.verdict not in (Verdict.FAIL, Verdict.UNKNOWN):
         return finding
@@ -171,9 +173,9 @@ def _late_before_healing(
 def unsent_share(history: History) -> float:
     """Return the fraction of operations that were not sent, for lack of a free client, while the database was up.
 
-    An operation counts only if it was due after the workload started and while no fault was active, other
-    operations of the same function were being acknowledged, and no client was hung. At other times, the
-    clients may be waiting for the database instead of a CPU. O(n log n).
+    An operation counts only if it was due after the workload started, and at a time when three conditions held: no
+    fault was active, operations of the same kind were being acknowledged, and no client was hung. At other times,
+    the clients may be waiting for the database instead of a CPU. O(n log n).
     """
     ops = history.ops
     due = outside(ops.invoke_ns, fault_windows(history)) & (ops.invoke_ns >= history.start_ns)
@@ -184,7 +186,7 @@ def unsent_share(history: History) -> float:
 
 
 def _while_answered(ops: Ops) -> Mask:
-    """Return the mask of operations that were due within ``ANSWERED_NS`` of an ack for the same function."""
+    """Return a mask of operations that were due within ``ANSWERED_NS`` of a success of the same kind."""
     answered = np.zeros(len(ops), dtype=np.bool_)
     for name in ops.f_names:
         same = ops.f_is(name)

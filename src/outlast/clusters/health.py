@@ -44,7 +44,8 @@ async def wait_until_whole(cluster: Cluster, timeout_s: float, without: Collecti
 
     async def unmet() -> str:
         nonlocal held
-        async with keeping_probes():  # each health check opens new connections, and its probes share them
+        # The probes of one health check share their connections, but the next check opens new ones.
+        async with keeping_probes():
             view = await cluster.view()
             if without and view.missing:
                 view = remaining(view, without)

@@ -19,11 +19,13 @@ _TEST_EQUIPMENT: Final = (
 
 
 def with_replacements(imported: ClusterSpec, changed: ClusterSpec, source: str) -> ClusterSpec:
-    """Return the changed cluster, with a difference recorded for each imported setting that was replaced.
+    """Return ``changed``, with an entry added to its ``differences`` for each imported setting that was replaced.
+
+    Reports use these entries to show how the lab differs from the user's files.
 
     Args:
-        imported: The cluster as the user specified it. A cluster whose ``differences`` is empty was not imported,
-            and ``changed`` is then returned unmodified.
+        imported: The cluster as the user specified it. If its ``differences`` is empty, it was not imported from
+            the user's files, and ``changed`` is returned unmodified.
         changed: The cluster that will run.
         source: The origin of the changes, such as "the drill".
     """

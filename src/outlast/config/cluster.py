@@ -120,7 +120,7 @@ def _members(value: object, prefix: str, most: int) -> tuple[object, ...]:
 
 
 def _traits(info: ValidationInfo) -> SystemTraits:
-    """Return the traits of the cluster's system, or the defaults if ``system`` failed validation."""
+    """Return the capabilities and defaults of the cluster's system, or generic ones if ``system`` is invalid."""
     return traits_of(info.data["system"]) if "system" in info.data else SystemTraits()
 
 
@@ -382,7 +382,7 @@ class ClusterSpec(Sectioned):
 
     @property
     def traits(self) -> SystemTraits:
-        """The traits of the cluster's system."""
+        """What the cluster's system (such as Patroni) supports, and its defaults."""
         return traits_of(self.system)
 
     def _located(self) -> list[tuple[Path, NodeSpec | ServiceSpec]]:

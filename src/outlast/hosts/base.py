@@ -64,11 +64,11 @@ class Program:
         name: The name by which the program is signalled and reported, such as ``patroni``.
         argv: The command line. No shell is used.
         env: Variables to add to a minimal environment.
-        uid: The user to run as, in a new user namespace. None means the lab's root.
+        uid: The user ID to run as, in a new user namespace. None runs the program as root inside the lab.
         module: Whether ``argv[0]`` names a Python function (``package.module:main``), which is called in a
             fork of the host's init process.
-        host_time: Whether the program uses the host's simulated clock, if the host has one. A Python function
-            starts faster if this is false.
+        host_time: Whether the program uses the host's simulated clock, if the host has one. A Python function (see
+            ``module``) starts faster if this is false.
         log: The file for stdout and stderr, relative to the host's directory.
     """
 
@@ -190,11 +190,11 @@ class Clock(Protocol):
 
     @property
     def offset_s(self) -> float:
-        """The number of seconds by which this clock is ahead of the machine's. Negative if it is behind."""
+        """The number of seconds by which this clock is ahead of the real clock. Negative if it is behind."""
         ...
 
     def set(self, offset_s: float, pace: float = 1.0) -> None:
-        """Set the clock ``offset_s`` ahead of the machine's clock, and make it run at ``pace`` times normal speed."""
+        """Set the clock ``offset_s`` ahead of the real clock, and make it run at ``pace`` times normal speed."""
         ...
 
 
@@ -218,12 +218,12 @@ class Host(Protocol):
 
     @property
     def image(self) -> str | None:
-        """The container image that provides the host's programs, or None if it uses the machine's programs."""
+        """The container image that provides the host's programs, or None if it uses the real machine's."""
         ...
 
     @property
     def disk(self) -> Disk | None:
-        """The dedicated disk that holds ``folder``, or None if the directory is on the machine's disk."""
+        """The dedicated disk that holds ``folder``, or None if the directory is on the real machine's disk."""
         ...
 
     @property
@@ -233,7 +233,7 @@ class Host(Protocol):
 
     @property
     def clock(self) -> Clock | None:
-        """The host's own wall clock, or None if its programs use the machine's clock."""
+        """The host's own wall clock, or None if its programs use the real machine's clock."""
         ...
 
     async def spawn(self, program: Program) -> Process:

@@ -1,4 +1,4 @@
-"""Prints a matrix's report on a terminal."""
+"""Prints the report of ``outlast matrix``, which runs drills on several combinations of cluster settings."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def print_matrix(console: Console, matrix: MatrixReport) -> None:
 
 
 def cell_columns(cell: CellReport) -> list[str]:
-    """Return the text of each column in a cell's row of the table."""
+    """Return the table row for one combination of drill and cluster settings, as the text of each column."""
     figures = cell.figures
     outage, rejoin, model = figures.outage_s, figures.rejoin_s, figures.model
     over = "longer than predicted" if figures.within_model is False else ""

@@ -56,10 +56,11 @@ class OpCounts(Documented):
     """The number of operations with each outcome.
 
     Attributes:
-        info: The operations with an unknown outcome, including ``local``.
+        info: The operations with an unknown outcome. This includes those counted in ``local``.
         local: The operations that were committed only on the primary.
         ok_writes: The writes among the acknowledged operations.
-        probes: Outlast's own probes among the invoked operations.
+        probes: How many of the invoked operations were Outlast's own probes, and not part of the application's
+            load.
     """
 
     invoked: int
@@ -146,7 +147,8 @@ class Expectation:
     Attributes:
         outcome: A description of how the run compared with the expectation.
         expected: The expectation in its JSON form.
-        run: The run's own verdict and checks, if the suite replaced them with a check of the expectation.
+        run: The run's original verdict and checks, or None if the report still has them. A suite may replace them
+            in the report with a check of whether the expectation was met.
     """
 
     outcome: str
@@ -216,25 +218,29 @@ class RunReport:
     lab_differences: tuple[LabDifference, ...] = ()
     """How the lab differed from the files that it was imported from."""
     connect_outage_s: float | None = None
-    """The longest time in which a new connection through the route could not commit."""
+    """The longest time in which no newly opened client connection could commit, or None if it was not measured."""
     connections: ConnectionCounts | None = None
     acked_lost_direct: Number | None = None
-    """The part of ``acked_lost`` that was written by clients pinned to a node."""
+    """How many of the lost writes (``acked_lost``) came from clients that always connect to one particular node."""
     program: ProgramReport | None = None
     versions: Mapping[str, str] = field(default_factory=dict)
     """The version of each program that ran."""
     unobserved: str = ""
-    """What the lab had to assume about the user's hosts, or "" if it assumed nothing."""
+    """What the lab had to assume about the hosts of the user's deployment, or "" if it assumed nothing."""
 
     @property
     def downtime_s(self) -> Number | None:
-        """The downtime that was checked against the limit: ``outage_s``, or ``connect_outage_s`` if worse."""
+        """The downtime that the outage check reported.
+
+        That is ``connect_outage_s`` if the check reported the downtime of newly opened connections, and otherwise
+        ``outage_s``, the downtime of the workload's sessions.
+        """
         own = self.expectation.run[1] if self.expectation and self.expectation.run else self.checks
         return self.connect_outage_s if any(map(_is_about_connections, own)) else self.outage_s
 
     @property
     def acked_lost_route(self) -> Number | None:
-        """The part of ``acked_lost`` that clients wrote through the route, rather than directly to a pinned node."""
+        """How many of the lost writes came from clients that follow the primary, and are not tied to one node."""
         return (
             None
             if self.acked_lost is None or self.acked_lost_direct is None
@@ -253,7 +259,7 @@ class RunReport:
 
     @property
     def fast_forward_note(self) -> str:
-        """A warning that lists the checks skipped in a fast-forward run, or "" if the run was not fast-forwarded."""
+        """A warning that lists what was not checked because the run skipped failure detection, or "" if it did not."""
         if not self.fast_forward:
             return ""
         unjudged = (flattered_limit(check.name) or check.name for check in self.checks if not check.judged)
@@ -365,7 +371,11 @@ def _is_about_connections(check: CheckResult) -> bool:
 
 
 def _workload_outage(check: CheckResult | None) -> tuple[Number | None, Mapping[str, JSON]]:
-    """Return the length and the details of the workload's longest outage, ignoring the probe of new connections."""
+    """Return the length and the details of the longest outage that the workload's own sessions saw.
+
+    The outage check may instead have reported how long newly opened connections could not commit. The workload's
+    outage is then taken from the rest of the check's evidence.
+    """
     if check is None or not _is_about_connections(check):
         return as_number(_value(check)), check.evidence[0].details if check and check.evidence else {}
     gaps = [

@@ -1,4 +1,7 @@
-"""``outlast.check``: checks a history as ``checkers.offline.check`` does, and finds stored runs by name."""
+"""Implements ``outlast.check``, which checks a history.
+
+It wraps ``checkers.offline.check``, and additionally accepts the name of a stored run.
+"""
 
 from __future__ import annotations
 
@@ -20,5 +23,6 @@ def check(path_or_text: str | os.PathLike[str], *args: Any, **kwargs: Any) -> of
 
 def _names_a_run(text: str) -> bool:
     if not (text == LAST or text[:8].isdecimal()) or "\n" in text or os.path.lexists(text):
-        return False  # decided without the state directory, which checking a plain file does not need
+        # Return early, so that checking a plain file does not need Outlast's state directory.
+        return False
     return text == LAST or directory_with(RUN_FILE, text) is not None

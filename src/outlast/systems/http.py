@@ -94,7 +94,7 @@ class HttpConnection:
     async def request(
         self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] | None = None
     ) -> tuple[int, bytes]:
-        """Send a request, and return the status and the body. Raises OSError, also for an invalid response."""
+        """Send a request, and return the status and the body. Raises OSError if it fails or the response is invalid."""
         more = "".join(f"{key}: {value}\r\n" for key, value in headers.items()) if headers else ""
         head = f"{method} {path} HTTP/1.1\r\nHost: {self.name}\r\n{more}Content-Length: {len(body)}\r\n\r\n"
         self._writer.write(head.encode() + body)

@@ -11,7 +11,7 @@ from outlast.systems.base import ClusterView, NodeView, Role
 
 
 class ObservationSink(Protocol):
-    """The observer's interface for code that probes a node."""
+    """Receives the results of probing a node during a run, and sets the pace of the probes."""
 
     def note(self, seen: NodeObservation) -> None:
         """Record a node's state."""
@@ -45,7 +45,7 @@ class Observable(Protocol):
 
 @runtime_checkable
 class ConfirmsHealth(Protocol):
-    """A cluster that can test that replication works. Other clusters count as healthy if their view is ready."""
+    """A cluster that can test that replication works. For other clusters, ``ClusterView.ready`` alone means healthy."""
 
     async def replication_trouble(self, view: ClusterView, without: Collection[str]) -> str:
         """Describe a node that is not receiving the primary's current writes, or return "" if all nodes are.

@@ -28,12 +28,13 @@ class SimDisk:
     def __init__(self, node: int, first: Membership, store: UUID) -> None:
         self.node = node
         self.store = store
-        # The initial configuration is a snapshot at index 1, as with add-nodes in the conformance scenarios.
+        # The initial membership is stored as a snapshot at index 1, as the add-nodes command of the Raft
+        # conformance tests does.
         self.point = SnapshotPoint(1, 1, first) if node in first.voters else SnapshotPoint()
         self.state = ""
         """The snapshot's content, which in the simulator is a digest of all applied entries."""
         self.version: int = Version.FIRST
-        """The command version that the log requires, as in store.json."""
+        """The version of the command set that a node needs to read this log. A real node keeps it in store.json."""
         self._log = bytearray(Header(store, node, 1, (LogHead(HardState()),)).encode())
         self._synced = len(self._log)
         self._batch = 0

@@ -105,7 +105,10 @@ class Invariants:
         self.version = max(self.version, version)
 
     def read(self, node: int, asked_at: int, index: int) -> None:
-        """Check that a read at ``index`` covers ``asked_at``, the commit index when the read was requested."""
+        """Check that a read served at log position ``index`` sees everything committed before it was requested.
+
+        ``asked_at`` is the highest committed index at the time of the request.
+        """
         if index < asked_at:
             raise Violation(
                 f"linearizable reads: node {node} read at index {index}, but {asked_at} was already committed"

@@ -17,7 +17,7 @@ VOTERS: Final = (1, 2, 3, 5, 7)
 
 
 def voters_of(seed: int) -> int:
-    """Return the number of founding voters for a seed. Consecutive seeds cycle through all sizes."""
+    """Return the initial number of voting nodes for a seed. Consecutive seeds cycle through ``VOTERS``."""
     return VOTERS[seed % len(VOTERS)]
 
 
@@ -198,7 +198,10 @@ class Simulation:
         environment.newest_run[node.number] = max(version, environment.newest_run[node.number])
 
     def _wipe(self) -> None:
-        """Wipe a voter's disk, unless a wiped node awaits replacement. Data that a majority loses is unrecoverable."""
+        """Wipe a voter's disk, unless an earlier wiped node has not been replaced yet.
+
+        Only one node at a time may be wiped, because data that a majority loses is unrecoverable.
+        """
         membership = max(self.nodes.values(), key=lambda node: node.applied).core.membership
         if self._wiped or len(membership.voters) < 3 or not membership.stores:
             return

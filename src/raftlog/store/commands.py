@@ -62,7 +62,11 @@ class Outcome(NamedTuple):
 
 
 class Listing(NamedTuple):
-    """A topic's entry in the catalog. ``folder`` distinguishes it from an earlier topic of the same name."""
+    """A topic's entry in the catalog, which is the list of all topics.
+
+    ``folder`` is the name of the topic's directory, which distinguishes the topic from an earlier one of the same
+    name.
+    """
 
     folder: str
     partitions: int
@@ -116,12 +120,16 @@ def create_topic(topic: bytes, partitions: int, settings: Mapping[str, int | Non
 def create_sharded_topic(
     topic: bytes, partitions: int, settings: Mapping[str, int | None], settled: int
 ) -> bytes:
-    """Create a topic, unless any topic was deleted after ``settled``, a catalog version that all shards have."""
+    """Create a topic in a cluster that has several shards (Raft groups).
+
+    ``settled`` is a version of the topic catalog that every shard has applied. The creation fails if any topic was
+    deleted after that version, because a shard may still have the deleted topic.
+    """
     return _about_topic(CommandCode.CREATE_SHARDED_TOPIC, topic, partitions, [settings, settled])
 
 
 def follow_catalog(since: int, version: int, changes: Mapping[str, Listing | None]) -> bytes:
-    """Move a shard's catalog from version ``since`` to ``version``.
+    """Update a shard's copy of the topic catalog from version ``since`` to ``version``.
 
     Args:
         changes: The new listing of each changed topic, or None for a deleted topic.
@@ -190,7 +198,10 @@ def read_compact(data: bytes) -> tuple[bytes, int, str, CompactionStep, Any, byt
 
 
 def raise_version(version: int) -> bytes:
-    """Announce that every member supports a command version. No state changes, so older versions can skip it."""
+    """Announce that every member of the cluster supports this version of the command set.
+
+    The command changes no state, so older releases can skip it.
+    """
     return bytes((CommandCode.RAISE_VERSION,)) + version.to_bytes(2)
 
 

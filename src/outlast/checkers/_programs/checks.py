@@ -1,4 +1,4 @@
-"""Declares the checks of a user's program."""
+"""Declares the checks that apply when the user's own program is a drill's workload."""
 
 from __future__ import annotations
 

@@ -33,18 +33,19 @@ class Cause(Documented):
     Attributes:
         rule: The ID of the rule that matched, or None.
         sentence: The cause in one sentence.
-        lines: The decisive log lines, in time order. If no rule matched, the first notable lines in the
+        lines: The log lines that show the cause, in time order. If no rule matched, the first notable lines in the
             finding's period.
         remedy: Advice that is known to help, or None.
         permanent: True if an overloaded machine cannot have produced this cause.
-        change: The remedy as settings for this run's cluster, or None if it has no such form. No run has
-            verified it.
-        step: If no rule matched, the step at which the failover stopped or that took longest, which
-            ``sentence`` then describes. It is ``detection``, ``election``, ``promotion``, ``routing``,
-            ``unknown``, or ``none`` if no failover began.
+        change: The remedy as new settings for this run's cluster, or None if it cannot be expressed as settings. No
+            run has verified the change.
+        step: Set only if no rule matched. It is the step at which the failover stopped, or that took longest, and
+            ``sentence`` then describes that step. The values are ``detection``, ``election``, ``promotion``,
+            ``routing``, ``unknown``, and ``none`` if no failover began.
         risk: How following the remedy can lose data or cause downtime, or None if no risk is known.
         standbys: If the primary failed and no failover happened, why each standby was not promoted.
-        moves: ``raise`` or ``lower``, for each setting in ``remedy`` that other advice moves the other way.
+        moves: Whether ``remedy`` advises to ``raise`` or to ``lower`` a setting, by the setting's name. It covers
+            the settings for which other advice recommends the opposite.
     """
 
     rule: str | None = None

@@ -111,9 +111,11 @@ class _AddOnly:
         return None
 
     def _out_of_order(self) -> Violation | None:
-        """Walk through the stages in order, and return the first violation, or None.
+        """Return the first place where the order of the reads' results contradicts real time, or None.
 
-        ``latest`` is the (position, operation index) of the latest invocation in the earlier stages.
+        The reads are visited from the smallest result to the largest, and each result must contain the previous
+        one. Each distinct result is a stage, and its new elements must have been added since the previous stage.
+        ``latest`` is the (history position, operation index) of the latest invocation in the earlier stages.
         """
         latest = following = (-1, -1)
         seen: frozenset[Any] = frozenset()
@@ -147,7 +149,10 @@ class _AddOnly:
         return next((late for late in unseen if late is not None), None)
 
     def _late(self, element: Hashable, latest: tuple[int, int]) -> Violation | None:
-        """Return a violation if an element's add must follow the operation ``latest``, but ended before that began."""
+        """Return a violation if the add of ``element`` was acknowledged before the operation ``latest`` began.
+
+        The caller knows from the reads that the add must have taken effect after that operation.
+        """
         end, add = self.ended.get(element, (NEVER, -1))
         if end > latest[0]:
             return None

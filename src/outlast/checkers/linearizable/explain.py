@@ -21,9 +21,10 @@ _PREFIX_STEPS = 100_000
 def explain(culprit: ObjectHistory, ops: Ops, deadline: int) -> Evidence:
     """Return the evidence for an object whose search found no linearization.
 
-    The evidence names the blocked operation, whose completion no configuration got past, and the states that
-    were possible at that point. It also lists the operations concurrent with that completion, and the end of
-    one linearization of everything that completed earlier. Source: Knossos' analysis, :final-paths.
+    The evidence names the operation at which the search got stuck: no order that it tried got past that operation's
+    completion. It gives the object's possible states at that point, and the operations that were then in flight. It
+    also shows the last steps of one valid order of the operations that completed earlier. Source: Knossos'
+    analysis, :final-paths.
     """
     search = culprit.search
     blocked = search.returned.index(search.furthest) if search.furthest != OPEN else len(culprit.ops) - 1
@@ -61,11 +62,11 @@ def explain(culprit: ObjectHistory, ops: Ops, deadline: int) -> Evidence:
 
 
 def explain_answers(culprit: ObjectHistory, ops: Ops, unexplained: tuple[int, ...], method: str) -> Evidence:
-    """Return the evidence for a violation that was found by a rival: an algorithm that races the general search.
+    """Return the evidence for a violation that a specialised algorithm found before the general search did.
 
     Args:
-        unexplained: The operations that no order explains, according to the rival.
-        method: The rival's name.
+        unexplained: The operations that no order explains, according to that algorithm.
+        method: The algorithm's name.
     """
     calls = {span.op: span.call for span in culprit.spans()}
     shown = unexplained[-_SHOWN_OPS:]

@@ -9,8 +9,8 @@ Such a queue is linearizable if all of the following hold:
 
 An operation has *crashed* if its outcome is unknown. A crashed enqueue whose element was never dequeued can be
 ignored. A crashed dequeue may have removed any element that was never seen again, so missing elements are allowed
-if enough crashed dequeues began early enough. If "empty" results compete for the crashed dequeues, the queue is
-left to the search. The cost is O(n log n).
+if enough crashed dequeues began early enough. If several "empty" results may need the same crashed dequeues, this test
+does not decide, and the general linearizability search checks the queue. The cost is O(n log n).
 
 Sources: Henzinger, Sezgin and Vafeiadis, "Aspect-oriented linearizability proofs" (CONCUR 2013); Bouajjani,
 Emmi, Enea and Hamza, "On reducing linearizability to state reachability" (ICALP 2015). The handling of
@@ -83,15 +83,19 @@ def _overtaken(stays: Stays, element: int, due: I64, when: str) -> Violation:
 
 
 def _in_time(stays: Stays, wanted: I64, key: I64) -> I64:
-    """Return, for each object in ``key``, how many unacknowledged dequeues began before its ``wanted`` time."""
+    """Count the dequeues with an unknown outcome that began in time.
+
+    For each i, the result counts those on the queue ``key[i]`` that began before the time ``wanted[i]``.
+    """
     begun = np.sort(stays.ops.begin[stays.crashed])
     return np.searchsorted(begun, wanted) - np.searchsorted(begun, stays.ops.first[key])
 
 
 def _short(stays: Stays, due: I64, missing: Mask) -> I64:
-    """Return the never-dequeued elements whose absence the crashed dequeues cannot explain.
+    """Return the elements that must have left the queue, although no dequeue can have removed them.
 
-    Each such element needs a separate crashed dequeue that began before the element's ``due`` time.
+    No acknowledged dequeue returned a ``missing`` element. If it had to be gone by its ``due`` time, it needs its
+    own dequeue with an unknown outcome that began before that time.
     """
     key = stays.ops.key[stays.into]
     late = np.flatnonzero(missing & (due < stays.ops.last[key]))
@@ -110,7 +114,7 @@ def _too_few(stays: Stays, due: I64, missing: Mask) -> Violation | None:
 def _never_empty(stays: Stays, due: I64, missing: Mask) -> Violation | None:
     """Return a violation if a dequeue returned "empty" while some element was certainly in the queue.
 
-    Objects for which this cannot be determined are marked in ``stays.undecided``.
+    Queues for which this cannot be determined are marked in ``stays.undecided``.
     """
     if not len(stays.empties):
         return None
@@ -121,8 +125,8 @@ def _never_empty(stays: Stays, due: I64, missing: Mask) -> Violation | None:
     sure = free < end
     if sure.all():
         return None
-    # Some "empty" results are not explained by the acknowledged dequeues. Each of these needs a crashed dequeue for
-    # every never-dequeued element that had been enqueued by then.
+    # The acknowledged dequeues do not explain some "empty" results. For such a result, every element that was
+    # enqueued by then and never seen again must have been removed by its own dequeue with an unknown outcome.
     places = np.arange(len(all_covered))
     object_of = np.maximum(np.searchsorted(ops.first, places, side="right") - 1, 0)
     gone = _in_time(stays, places + 1, object_of)

@@ -70,9 +70,9 @@ class _Log:
 
     Attributes:
         at: The values that were seen at each offset.
-        first: The lowest rank at which each value was seen.
-        last: The highest rank at which each value was seen.
-        place: The rank of each offset among the known offsets.
+        first: For each value, the lowest position (see ``place``) at which it was seen.
+        last: For each value, the highest position at which it was seen.
+        place: The position of each offset in the sorted list of known offsets: 0, 1, 2 and so on, without gaps.
     """
 
     at: dict[int, list[Hashable]] = field(default_factory=lambda: defaultdict(list))
@@ -134,9 +134,9 @@ class KafkaQueue:
 
 def _violations(ops: Ops, acts: list[_Act]) -> Iterator[_Violation]:
     by_worth = sorted(acts, key=lambda act: int(ops.outcome[act.op]) == int(Outcome.FAIL), reverse=True)
-    writer = {
-        (key, value): act for act in by_worth for key, _, value in act.sent
-    }  # For a retry, keep an attempt that did not fail.
+    # If a message was sent several times, prefer an attempt that did not fail. Failed attempts are sorted first, so
+    # the others overwrite them.
+    writer = {(key, value): act for act in by_worth for key, _, value in act.sent}
     readers: dict[_Message, list[int]] = defaultdict(list)
     for act in acts:
         for key, pairs in act.polled.items():
@@ -232,7 +232,12 @@ def _reads(
 def _losses(
     logs: dict[Hashable, _Log], writer: dict[_Message, _Act], readers: dict[_Message, list[int]]
 ) -> Iterator[_Violation]:
-    """Yield the messages that were never polled: ``lost-write`` if a later message was polled, or else ``unseen``."""
+    """Yield a violation for each message that was certainly sent but never polled.
+
+    A message was certainly sent if its operation was acknowledged, or if another message of that operation was
+    polled. The violation is ``lost-write`` if a later message of the same key was polled. Otherwise it is
+    ``unseen``, which is reported only for an acknowledged operation.
+    """
     bound: dict[Hashable, tuple[int, int]] = {}
     for (key, value), each in readers.items():
         place = logs[key].first.get(value, -1)
@@ -326,7 +331,7 @@ def _between(acts: list[_Act], logs: dict[Hashable, _Log]) -> Iterator[_Violatio
 
 
 def _step(log: _Log, before: _Place, after: _Place) -> int:
-    """Return how many positions apart two messages are in the log.
+    """Return how many positions later in the log ``after`` is than ``before``. Negative means earlier.
 
     If a position is unknown, return 1, which callers treat as normal.
     """

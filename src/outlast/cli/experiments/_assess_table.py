@@ -22,7 +22,7 @@ from outlast.report.literal import literal_text
 from outlast.systems.wait import stop_polling
 
 _STYLES: Final = {"running": "cyan", "found": "red", "unknown": "yellow", "passed": "green", "queued": "dim"}
-"""The style of each state. If the terminal is too short for all rows, earlier states are kept first."""
+"""The style of each state. If the terminal is too short for all rows, the states listed first here are kept."""
 _REFRESH_S: Final = 1.0
 
 

@@ -164,11 +164,11 @@ class _Asked:
             self._drop_ports()
 
     def _drop_ports(self) -> None:
-        """Discard the source's fixed ports. They are assigned by name, and the names change with the members."""
+        """Discard the fixed ports of the preset or file. They are keyed by member names, which may have changed."""
         self._answers.append("ports={}")
 
     def setting(self, key: str, question: str, now: str | None = None) -> None:
-        """Ask for one setting, unless it is given."""
+        """Ask for one setting, unless a command-line option already sets it."""
         if key in self._keys:
             return
         value = now if now is not None else _said(to_document(self.spec())[key])

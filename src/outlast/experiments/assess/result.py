@@ -50,8 +50,8 @@ def verdict_of(cases: Sequence[FailureCase], *, is_partial: bool) -> Literal["pa
     """Return the assessment's verdict.
 
     Args:
-        is_partial: Whether testing was incomplete, for example because a standard failure could not run or the lab
-            differs decisively from the user's files. The verdict then cannot be ``pass``.
+        is_partial: Whether testing was incomplete. For example, a standard failure could not run, or the lab
+            differs from the user's files in a way that can change the results. The verdict then cannot be ``pass``.
     """
     if any(not finding.is_accepted for case in cases for finding in case.findings()):
         return "fail"
@@ -186,7 +186,10 @@ def _suspected(kind: FindingKind, cases: Sequence[FailureCase], seed: int) -> As
 
 
 def recommendation_of(cases: Sequence[FailureCase]) -> TriedRemedy | None:
-    """Return one change for all findings, or None. The change is verified if every standard failure passed with it."""
+    """Return the recommended configuration change, which addresses all findings together, or None.
+
+    It is marked as verified only if the standard failures were run again with the change and passed.
+    """
     return _recommended(cases, ReportAdvice())
 
 
@@ -266,7 +269,7 @@ def _was_cut_short(case: FailureCase, run: RunOutcome) -> bool:
 
 
 def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[UntestedItem]:
-    """Yield the failures that no real run has judged."""
+    """Yield the failures for which no run on a real cluster gave a usable result, each with the reason."""
     no_time = _ENDED_BEFORE.get(ended, "the time budget ran out")
     if cannot_start(listed(cases)):
         is_programs = any(run.is_program_error for case in cases for run in case.first.outcomes)
@@ -284,7 +287,10 @@ def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[Untested
 
 
 def rpo_caveat(cases: Sequence[FailureCase]) -> Iterator[str]:
-    """Yield a warning if data loss was accepted as within the RPO, because production's load may be much heavier."""
+    """Yield a warning if some data was lost but the loss was within the user's RPO.
+
+    The warning is needed because production's load may be much heavier than the test's, and would then lose more.
+    """
     losses = [
         finding for case in cases for finding in case.findings() if finding.kind is FindingKind.LOST_WRITES
     ]
@@ -356,9 +362,9 @@ def _does_no_harm(cases: Sequence[FailureCase]) -> bool:
 
 
 def _causes_left(cases: Sequence[FailureCase]) -> set[tuple[FindingKind, tuple[str, ...]]]:
-    """Return the kind and causes of each finding that remains with the proposed change.
+    """Return the kind and the causes of each finding that still occurs with the proposed change.
 
-    A failure that passed with the change, although its cause remains elsewhere, passed only by luck.
+    If one failure passed with the change while another still shows the same cause, the first passed only by luck.
     """
     left = (finding for last in rounds_of(cases)[-1:] for finding in failing(list(last.cases.values())))
     return {(finding.kind, rules) for finding in left if (rules := finding.worst.found[finding.kind].rules)}

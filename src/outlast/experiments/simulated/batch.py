@@ -1,6 +1,7 @@
-"""The work of one worker process: a range of seeds to explore, or findings to minimise (see ``Polisher``).
+"""The work of one worker process in a simulated fault search.
 
-An executor runs a batch as ``outlast search --simulate --batch FILE``.
+A batch is a range of seeds, each of which selects a fault scenario to simulate, or a list of failing scenarios to
+minimise (see ``Polisher``). Outlast runs it as ``outlast search --simulate --batch FILE``.
 """
 
 from __future__ import annotations
@@ -30,10 +31,11 @@ class SimulationBatch:
 
     Attributes:
         cluster: The cluster's spec, in the form that ``to_document`` returns.
-        seconds: The time after which the worker starts no further seed or finding. It always processes the
-            first one.
+        seconds: The time limit. Once it has passed, the worker starts no further seed or finding, except that it
+            always processes the first one.
         keep_going: Whether to continue with the next seed after a simulation error.
-        polish_runs: The maximum number of runs for each finding in ``polish``.
+        polish_runs: The approximate maximum number of simulated runs to spend on minimising each finding in
+            ``polish``.
     """
 
     cluster: Mapping[str, Any]
@@ -61,7 +63,7 @@ class ScenarioError:
 
 @dataclass(slots=True)
 class ShapeTally:
-    """A count of the findings that have the same ``ScenarioShape``. ``first`` is the finding with the lowest seed."""
+    """A count of the findings whose scenarios differ only in timing. ``first`` is the one with the lowest seed."""
 
     shape: ScenarioShape
     first: SimulatedFinding
@@ -70,7 +72,11 @@ class ShapeTally:
 
 @dataclass(slots=True, kw_only=True)
 class BatchResult:
-    """A worker's results. ``polished`` is in the order of the request, and is shorter if the time ran out."""
+    """A worker's results.
+
+    ``polished`` holds the minimised findings, in the order of the request. It is shorter than the request's list if
+    the time ran out.
+    """
 
     version: str
     warnings: tuple[str, ...]
@@ -131,7 +137,11 @@ class _BatchWorker:
         )
 
     def explore(self, seed: int) -> None:
-        """Run the scenario of a seed, shrink each of its findings, and count the finding under its shrunk shape."""
+        """Simulate the fault scenario that a seed selects, and count the problems that it finds.
+
+        For each problem, the steps that are not needed to reproduce it are removed first. Problems whose remaining
+        steps differ only in timing are counted together.
+        """
         space, scenario = self._space, self._space.draw(seed)
         self.result.scenarios += 1
         with self._until_error():

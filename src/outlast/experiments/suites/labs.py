@@ -47,8 +47,9 @@ class SuiteLabs:
         try:
             cluster = await inner.enter_async_context(self._request.cluster(spec, f"suite-{self._name}"[:37]))
         except UnavailableError as error:
-            # An existing lab (--lab) has already passed the permission check in `self.up`. The error therefore
-            # means that the lab is unreachable, which must fail the test instead of skipping it.
+            # UnavailableError normally skips the test. But an existing lab (--lab) has already passed the
+            # permission check in `self.up`, so here the error means that the lab is unreachable. That must fail the
+            # test.
             if is_given:
                 error.is_skippable = False
             raise

@@ -10,7 +10,7 @@ class OnProcesses(Fault):
     """A fault that selects its processes by name."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Require a system that can identify its processes by name."""
+        """Return None if the cluster can identify its processes by name, or else why the fault is unavailable."""
         if isinstance(cluster, Killable):
             return None
         return f"{cluster.spec.system} does not support process faults"

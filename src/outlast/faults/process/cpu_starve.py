@@ -51,7 +51,7 @@ class CpuStarve(AgentFault):
         )
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Require a DCS if this is the variant that targets DCS members."""
+        """Return why the fault is unavailable if it targets DCS members and the cluster has none, or else None."""
         return (
             f"this {cluster.spec.system} cluster has no DCS" if self._dcs and not cluster.spec.dcs else None
         )
@@ -64,7 +64,7 @@ class CpuStarve(AgentFault):
         return ["throttle", str(share), str(number(params, "period_ms", 10) / 1000)]
 
     def command(self, cluster: Cluster, params: Mapping[str, JSON]) -> list[str]:
-        """Append the names of the processes to slow down, unless all processes are to be slowed."""
+        """Return the ``throttle`` command followed by the names of the processes to slow down. No names means all."""
         return [*self.words(params), *self._names(cluster)]
 
     def _names(self, cluster: Cluster) -> Sequence[str]:
@@ -79,7 +79,7 @@ class CpuStarve(AgentFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Choose a random name for the agent."""
+        """Choose a random name for the helper process that will throttle each target host."""
         return Injection(self.name, targets, params, {"agent": f"fault:slow{rng.getrandbits(16):04x}"})
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:

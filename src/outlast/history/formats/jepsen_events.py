@@ -66,8 +66,8 @@ def event_ops(
     """Pair events into client operations, consuming them one at a time. O(n).
 
     Args:
-        events: Each event as a parsed EDN map, together with its position.
-        line_of: Converts a position to a line number.
+        events: Each event as a parsed EDN map, together with its position in the input.
+        line_of: Converts an event's position, as given in ``events``, to a line number for error messages.
 
     Raises:
         HistoryError: An event has no type, a completion has no invocation, or a process has two open

@@ -1,7 +1,8 @@
-"""The base class for labs whose hosts run agents. It manages saved state, published ports and connections.
+"""The base class for labs whose hosts each run an agent, a process that carries out Outlast's requests.
 
-The lab's own agent and its gate (port forwarder) listen on sockets in the lab's directory. Each runtime
-decides where those processes run and how hosts are implemented.
+The class manages saved state, published ports and connections. The lab as a whole also has an agent, and a port
+forwarder called the gate. Both listen on sockets in the lab's directory. Each runtime decides where those processes
+run and how hosts are implemented.
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ class SavedLab(TypedDict):
 
 
 class AgentLab(ABC, Generic[H]):
-    """A lab whose hosts are controlled through agents.
+    """A lab in which each host runs an agent, a process that carries out Outlast's requests.
 
     Attributes:
         runtime: The name of the runtime that created the lab. It is saved so that the lab can be reopened.
@@ -88,7 +89,7 @@ class AgentLab(ABC, Generic[H]):
     @property
     @abstractmethod
     def is_running(self) -> bool:
-        """Whether the lab's own agent is running."""
+        """Whether the agent process that controls the lab as a whole is running."""
 
     def _read(self, saved: SavedLab, on: frozenset[str]) -> None:
         """Restore this object from the saved state. ``on`` holds the names of the hosts that are powered on."""

@@ -1,4 +1,7 @@
-"""The client for a lab's network. It sends requests to the helper process that holds the fault rules ("wires")."""
+"""The client for a lab's network. It sends requests to the helper process that holds the network fault rules.
+
+In the code, that process is called "wires".
+"""
 
 from __future__ import annotations
 

@@ -29,7 +29,7 @@ class RequestClient:
 
     @property
     def peer_pid(self) -> int:
-        """The pid, on the machine, of the process at the other end."""
+        """The pid of the process at the other end, as this process sees it from outside the lab."""
         raw = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
         return int.from_bytes(raw[:4], "little")
 

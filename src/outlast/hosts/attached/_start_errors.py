@@ -1,4 +1,4 @@
-"""The errors that report why the relay or the agent could not start on a remote machine."""
+"""The errors for a helper program of Outlast, such as its connection relay, that did not start on a remote host."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ OLD_PYTHON: Final = "needs Python 3.9"
 
 
 class NoRelayError(HostError):
-    """The relay did not start.
+    """The relay, a Python program that forwards Outlast's connections on a remote machine, did not start.
 
     Attributes:
         output: The output of the remote command.

@@ -1,8 +1,9 @@
 """Cordons Kubernetes nodes. Any Outlast process can lift Outlast's cordons, but none lifts anyone else's.
 
-One patch makes the node unschedulable and marks it as Outlast's. Another patch, which checks the owner, removes
-both the cordon and the mark. While a cordon is held, its heartbeat annotation keeps changing, so that another
-machine can distinguish it from one that a dead Outlast process left behind.
+One patch makes the node unschedulable and adds a mark: an annotation with a random ID for this cordon. To lift the
+cordon, Outlast checks that the node still has that mark, and then removes both in one patch. While a cordon is
+held, its heartbeat annotation keeps changing. Outlast on another machine can therefore distinguish a cordon that is
+in use from one that a dead process left behind.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ ATTEMPTS: Final = 5
 FIELD_MANAGER: Final = "outlast"
 
 _HELD: Final[dict[str, tuple[janitor.Undo, asyncio.Task[None]]]] = {}
-"""The undo command and the heartbeat task of each cordon that this process holds, by mark."""
+"""The undo command and the heartbeat task of each cordon that this process holds, by the ID from ``new_mark``."""
 
 
 def new_mark() -> str:
@@ -69,7 +70,8 @@ async def cordon(kubectl: Kubectl, machine: str, mark: str) -> None:
         if node["spec"].get("unschedulable"):
             return
         metadata = {
-            "resourceVersion": node["metadata"]["resourceVersion"],  # fails after a concurrent cordon
+            # makes the patch fail if the node has changed since it was read, for example by another cordon
+            "resourceVersion": node["metadata"]["resourceVersion"],
             "labels": {LABEL: kubectl.namespace},
             "annotations": {MARK: mark, HEARTBEAT: "0"},
         }
@@ -84,7 +86,11 @@ async def cordon(kubectl: Kubectl, machine: str, mark: str) -> None:
 
 
 async def uncordon(kubectl: Kubectl, machine: str, mark: str) -> None:
-    """Lift the cordon with this mark, if the node still has it. Raises KubectlError; the janitor then tries again."""
+    """Lift the cordon whose ID is ``mark``, if the node still has it.
+
+    Raises KubectlError if that fails. The undo command that ``cordon`` registered with Outlast's cleanup process
+    (the janitor) then stays registered, and tries again.
+    """
     if mark in _HELD:
         _HELD[mark][1].cancel()
     for attempts_left in reversed(range(ATTEMPTS)):
@@ -123,12 +129,16 @@ async def _beat(kubectl: Kubectl, machine: str, mark: str) -> None:
     while True:
         await asyncio.sleep(HEARTBEAT_S)
         beat = {"op": "add", "path": f"/metadata/annotations/{HEARTBEAT}", "value": str(now_ns())}
-        with contextlib.suppress(KubectlError):  # the node is not marked, or the next beat retries
+        # Errors are harmless: either the node does not have this cordon's ID, or the next heartbeat tries again.
+        with contextlib.suppress(KubectlError):
             await kubectl.run(*_patching(machine, [_has(mark), beat], "json"))
 
 
 async def _with_mark(kubectl: Kubectl, machine: str, mark: str) -> dict[str, Any] | None:
-    """Return the node if it has this mark, otherwise None. An autoscaler may have removed the node."""
+    """Return the node if it is annotated with the cordon ID ``mark``, otherwise None.
+
+    The result is also None if the node no longer exists, because an autoscaler may have removed it.
+    """
     try:
         node = await kubectl.raw("get", f"/api/v1/nodes/{machine}")
     except KubectlError as error:
@@ -159,7 +169,10 @@ def _has(mark: str) -> dict[str, Any]:
 
 
 def _release(node: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the patch that removes the marks, and the cordon if it is Outlast's. It fails if the node has changed."""
+    """Return the patch that removes Outlast's label and annotations, and the cordon too if it is still Outlast's.
+
+    The patch fails if the node has changed since it was read.
+    """
     metadata = {
         "resourceVersion": node["metadata"]["resourceVersion"],
         "labels": {LABEL: None},

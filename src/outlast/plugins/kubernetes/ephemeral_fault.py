@@ -26,10 +26,10 @@ STATUS_LAG_S: Final = 4.0
 
 
 class EphemeralFault(Fault):
-    """A fault that an agent injects from an ephemeral container.
+    """A fault that Outlast's helper program (the agent) injects from an ephemeral container in the target pod.
 
-    Planning uses only the Kubernetes API, so a dry run adds no container. Only the process that injected the
-    fault has to heal it.
+    Planning uses only the Kubernetes API, so a dry run adds no container. ``heal`` undoes only the faults that this
+    process injected. No other process has to, because a fault ends by itself after the agent's connection is lost.
     """
 
     def __init__(self, kind: Fault, cluster: KubernetesCluster) -> None:
@@ -43,7 +43,7 @@ class EphemeralFault(Fault):
 
     @abstractmethod
     async def inject(self, held: HeldFault, action: MachineAction, injection: Injection) -> None:
-        """Record the baseline that ``prove`` needs, and perform the action."""
+        """Perform the action, after recording the earlier state that ``prove`` needs to verify its effect."""
 
     @abstractmethod
     async def prove(self, held: HeldFault) -> Effect:
@@ -72,7 +72,8 @@ class EphemeralFault(Fault):
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Plan the steps for every target."""
-        await self.agents.survey(self.use)  # in a dry run, this has not been checked yet
+        # Ask whether Kubernetes accepts the ephemeral container. In a dry run, that has not been checked yet.
+        await self.agents.survey(self.use)
         if reason := self.unavailable_reason(cluster):
             raise UnavailableError(f"cannot inject the fault {self.name}: {reason}")
         actions = [await self.plan(target, Injection(self.name, targets, params)) for target in targets]
@@ -97,8 +98,9 @@ class EphemeralFault(Fault):
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """Return how the fault has ended, or None if it is still active.
 
-        The fault counts as recovered if its pod or container is gone, and as leaked if the agent was lost for another
-        reason.
+        If the connection to the agent was lost because the pod or its database container is gone, the ending is
+        ``RECOVERED``: the cluster got rid of the fault. If it was lost for another reason, the ending is
+        ``LEAKED``: the fault ended although it should have lasted.
         """
         (held,) = self.held(injection)
         if held.agent.is_connected:
@@ -113,7 +115,11 @@ class EphemeralFault(Fault):
         return End(Ending.LEAKED, effect.words) if effect.bit is False else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Undo the fault in every pod. Raises HostError if a lost agent has ended the fault at an unknown time."""
+        """Undo the fault in every pod.
+
+        Raises HostError if the connection to an agent was lost unexpectedly, because it is then unknown when the
+        fault ended.
+        """
         keys = [action.key for action in actions_of(injection) if action.key in self._held]
         for failure in filter(None, await asyncio.gather(*map(self._undo, keys), return_exceptions=True)):
             raise failure
@@ -131,9 +137,9 @@ class EphemeralFault(Fault):
         return pod
 
     async def loss_explained(self, held: HeldFault) -> str:
-        """Return why an agent was lost together with its target, or "" if Kubernetes shows no such cause.
+        """Return the event that ended both an agent and its target, or "" if Kubernetes shows no such event.
 
-        The possible causes are a deleted pod and, for process faults, a database container that exited.
+        The possible events are the deletion of the pod and, for process faults, an exit of the database container.
         """
         deadline = scaled_deadline_ns(STATUS_LAG_S)
         while now_ns() < deadline:

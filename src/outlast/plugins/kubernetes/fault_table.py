@@ -18,8 +18,10 @@ FAULTS: Final[Mapping[str, str]] = {
     "process_kill": "outlast.plugins.kubernetes.pod_signal:PodSignal",
     "process_pause": "outlast.plugins.kubernetes.pod_signal:PodSignal",
 }
-"""The ``module:name`` of each fault's factory, which takes the registered fault and the ``KubernetesCluster``.
+"""The ``module:name`` of the factory that builds the Kubernetes version of each fault.
 
-``GuardedFault`` adds the permission check, the quorum guard and the identity check to each fault. The factories
-are not imported here, because reading a cluster file needs only the names of the faults.
+A factory takes the generic fault of that name and the ``KubernetesCluster``. ``GuardedFault`` then wraps the result
+in safety checks: the user must have allowed the fault, the cluster must keep its quorum, and the targets must
+really be its nodes. The factories are not imported here, because reading a cluster file needs only the names of the
+faults.
 """

@@ -1,4 +1,4 @@
-"""Kubernetes as a platform of attached clusters."""
+"""Lets Outlast discover, and attach to, a cluster that runs in Kubernetes."""
 
 from __future__ import annotations
 
@@ -44,7 +44,8 @@ class KubernetesPlatform(Platform):
 def _require_linux() -> None:
     """Raise UnavailableError on systems other than Linux.
 
-    Passwords and keys are kept in in-memory files, which other processes open through /proc.
+    Linux is required because Outlast keeps passwords and keys in in-memory files, which other processes open
+    through /proc.
     """
     if sys.platform != "linux":
         raise UnavailableError(

@@ -1,4 +1,8 @@
-"""Builds the manifest of the relay pod, which is unprivileged, short-lived and matched by no selector."""
+"""Builds the manifest of the relay pod, which forwards Outlast's connections into a Kubernetes cluster.
+
+The pod is unprivileged and short-lived. It has none of the database's labels, so that the database's selectors do
+not match it.
+"""
 
 from __future__ import annotations
 

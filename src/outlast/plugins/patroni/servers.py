@@ -67,7 +67,7 @@ class PatroniServers(OperableServers):
 
     @property
     def site(self) -> Site:
-        """The site that takes writes."""
+        """The Patroni cluster that accepts writes, with its etcd. A lab may also have a standby cluster."""
         return sites(self.spec)[0]
 
     # Observing the cluster
@@ -105,7 +105,7 @@ class PatroniServers(OperableServers):
         return await etcd.leader(self.lab, self.site.dcs)
 
     def dcs_cluster(self) -> Cluster:
-        """Return the etcd members of the writable site as a separate ``Cluster`` object."""
+        """Return the etcd members of the writable Patroni cluster as a separate ``Cluster`` object."""
         # imported lazily: only the consensus suite needs this module
         from outlast.plugins.etcd._dcs import EtcdDcs
 
@@ -169,10 +169,10 @@ class PatroniServers(OperableServers):
         await etcd.start_member(self.lab.hosts[node], members, options, program=program, env=env)
 
     async def start_patroni(self, node: str) -> None:
-        """Start Patroni on a node, after its watchdog if it has one.
+        """Start Patroni on a node. If the cluster uses a watchdog, start that first.
 
-        Unless the user supplied a build, Patroni is forked from the host's init, which has already imported
-        it.
+        Unless the user supplied a build of Patroni, it is forked from the host's init process, which has already
+        imported Patroni's modules.
         """
         host = self.lab.hosts[node]
         await hostnames.use_resolver_files(self.spec, host)

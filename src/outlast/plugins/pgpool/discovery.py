@@ -16,7 +16,7 @@ class PgpoolAttachment(ManagerAttachment):
     name = "pgpool"
 
     async def ask_server(self, connection: Connection, dsn: str, found: Discovered) -> None:
-        """Record the backends as members, and Pgpool-II as the clients' route, in ``found``.
+        """Record in ``found`` that the backends are the cluster's members, and that clients connect through Pgpool-II.
 
         A plain PostgreSQL server rejects ``SHOW pool_nodes``, so this fails without Pgpool-II.
         """

@@ -55,7 +55,10 @@ class NodeInfo:
 
 @dataclass(frozen=True, slots=True)
 class WatchdogInfo:
-    """One member's view of the watchdog, with Pgpool-II's field names. That member is the first in ``members``."""
+    """The watchdog's status as one Pgpool-II instance reports it, with Pgpool-II's field names.
+
+    The reporting instance is the first in ``members``.
+    """
 
     cluster: dict[str, str]
     members: tuple[dict[str, str], ...]

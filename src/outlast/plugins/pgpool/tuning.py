@@ -1,4 +1,7 @@
-"""The setting that ``outlast tune`` varies (health check retries), and the stall that each value tolerates."""
+"""Lets ``outlast tune`` vary Pgpool-II's ``health_check_max_retries``.
+
+For each value, it predicts how long the primary can stall without causing a failover.
+"""
 
 from __future__ import annotations
 

@@ -41,7 +41,7 @@ class RecoveryRow:
 
 
 def recovery_rows(assessment: Assessment, *, windows: bool = True) -> list[RecoveryRow]:
-    """Return a row for each tested failure, in order, except for the drills that the simulation proposed.
+    """Return a row for each tested failure, in order. Extra drills that were proposed by simulation get no row.
 
     Args:
         windows: Whether to show the time span of the lost writes next to their count.

@@ -112,7 +112,8 @@ def _patch(out: Lines, assessment: Assessment, changes: Sequence[ConfigChange]) 
     if not any(change.diff for change in changes):
         _steps(out, changes)
         return
-    # for an in-place assessment, the "Next" field already refers to the steps
+    # If the failures were not injected in labs, no pointer to the steps is needed. For the user's own cluster, the
+    # "Next" field already has one. For a copy of it, the steps are printed below.
     if steps_of(changes) and not assessment.place:
         out.field(
             "Roll out", "A running cluster needs more than the patch: follow the steps in the full report."
@@ -121,9 +122,8 @@ def _patch(out: Lines, assessment: Assessment, changes: Sequence[ConfigChange]) 
     if command := apply_command(assessment):
         out.line((command, ""))
     _diffs(out, changes, verbose=False)
-    if (
-        assessment.place and not assessment.in_place
-    ):  # if a copy of the cluster was assessed, the steps are short and may contain part of the fix
+    # If a copy of the cluster was assessed, print the steps too: they are short, and may contain part of the fix.
+    if assessment.place and not assessment.in_place:
         _steps(out, changes)
 
 

@@ -1,4 +1,4 @@
-"""A copy of one of the user's resources that records each change as a difference."""
+"""An editable copy of one of the user's Kubernetes resources, which records how it differs from the original."""
 
 from __future__ import annotations
 
@@ -51,7 +51,11 @@ class ResourceCopy:
         return [(*path, key) for key in reversed(keys)]
 
     def note(self, path: Path, instead: str, *, decisive: bool = False) -> None:
-        """Record what the copy does instead of a setting. The value is never quoted, because it may be a secret."""
+        """Record that the copy differs from the original at ``path``. ``instead`` describes what the copy does.
+
+        The record never quotes the setting's value, because it may be a secret. ``decisive`` marks a difference
+        that can change the result of a test, such as which node is promoted.
+        """
         original = self.original
         setting = ".".join(key for key in path if isinstance(key, str))
         self.differences.append(
@@ -86,7 +90,7 @@ class ResourceCopy:
         )
 
     def refuse_variables(self) -> None:
-        """Raise ConfigError for a value that has yet to be substituted."""
+        """Raise ConfigError if a value still contains a template placeholder, such as ``${NAME}`` or ``{{ name }}``."""
         for path, text in _texts(self.data, ()):
             is_sql = any(str(key).startswith("postInit") for key in path)  # SQL arrays look like templates
             if not is_sql and (found := _VARIABLE.search(text)):

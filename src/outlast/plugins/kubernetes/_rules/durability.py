@@ -1,4 +1,7 @@
-"""Rules for whether an operator's failover keeps every commit. The rules for parameters also apply."""
+"""Review rules for whether a Kubernetes operator's failover keeps every commit.
+
+The general rules for PostgreSQL's parameters apply to such clusters too.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,10 @@ def _first_step(cluster: OperatedCluster) -> dict[str, str]:
 
 
 def _commits_wait(cluster: OperatedCluster) -> bool:
-    """Return whether a commit waits for a standby. The rule commit-skips-standby reports settings that skip it."""
+    """Return whether a commit waits for a standby.
+
+    It does not if ``synchronous_commit`` is off or local. The rule commit-skips-standby reports that case.
+    """
     if not cluster.synchronous.count or cluster.is_replica:
         return False
     return cluster.parameter("synchronous_commit").word not in ("local", "off", "0")
@@ -165,7 +171,7 @@ def check_any_standby(cluster: OperatedCluster) -> Iterator[Problem]:
 def check_failover_quorum(cluster: OperatedCluster) -> Iterator[Problem]:
     """Report that failoverQuorum is off although a commit does not wait for every standby.
 
-    The annotation that CloudNativePG 1.27 introduced overrides the field.
+    The annotation ``alpha.cnpg.io/failoverQuorum``, from CloudNativePG 1.27, overrides the field in the spec.
     """
     if not isinstance(cluster, CloudNativeCluster) or not cluster.synchronous.insists:
         return

@@ -29,7 +29,7 @@ _INSTANCE: Final = {"cnpg.io/podRole": "instance"}
 NODE_LOSS_S: Final = 55
 """How long Kubernetes takes by default to mark the pods of a lost node as not ready."""
 PROMOTION_S: Final = 20
-"""The seconds for a fast shutdown, the promotion, and one readiness period until the Service has an endpoint."""
+"""The time allowed for a fast shutdown, a promotion, and the readiness probe that gives the Service an endpoint."""
 
 
 class CloudNativePG(ClusterKind):
@@ -40,14 +40,17 @@ class CloudNativePG(ClusterKind):
     resource_type = "clusters.postgresql.cnpg.io"
 
     def cluster_of(self, pod: Pod) -> str:
-        """Return the cluster of an instance pod, or "". Poolers and jobs are excluded, although they have its label."""
+        """Return the name of the cluster in which a pod runs PostgreSQL, or "".
+
+        Pooler and job pods also have the cluster's label, but the result for them is "".
+        """
         return pod.labels.get(_CLUSTER, "") if _INSTANCE.items() <= pod.labels.items() else ""
 
     def container_of(self, pod: Pod) -> str:
         return "postgres"
 
     async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
-        """Return the layout from the resource, falling back to the operator's defaults."""
+        """Return how to find the cluster's pods and connect to them, from its resource or the operator's defaults."""
         spec = dig(group.resource, "spec", {})
         _warn_of_absent_pods(group)
         is_old = any("role" in pod.labels and _ROLE not in pod.labels for pod in group.pods)
@@ -95,7 +98,8 @@ def _sync_policy(spec: Mapping[str, Any]) -> SyncPolicy:
         if stated.get("method") == "any":
             return SyncPolicy("quorum", stated.get("number", 1), is_strict)
         return SyncPolicy("strict" if is_strict else "on", stated.get("number", 1), is_strict)
-    if standbys := spec.get("maxSyncReplicas"):  # these older keys are never strict
+    # The older settings minSyncReplicas and maxSyncReplicas never block commits for lack of a standby.
+    if standbys := spec.get("maxSyncReplicas"):
         return SyncPolicy("quorum", standbys, False)
     return SyncPolicy("off", 0, False)
 

@@ -23,7 +23,7 @@ class Zalando(PlainPatroni):
     resource_type = "postgresqls.acid.zalan.do"
 
     def cluster_of(self, pod: Pod) -> str:
-        """Return the scope of a Spilo pod."""
+        """Return the cluster name (Patroni's scope) of a pod that runs Zalando's Spilo image, or "" for other pods."""
         variables = stated_variables(pod, pod.container("postgres"))
         if variables.first("PGROOT") and variables.first("KUBERNETES_SCOPE_LABEL"):
             return variables.text("SCOPE")
@@ -33,7 +33,10 @@ class Zalando(PlainPatroni):
         return str(pod.container("postgres")["name"])
 
     async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
-        """Return Patroni's layout, with the Secret that the operator keeps for each user."""
+        """Return how to find the cluster's pods and connect to them.
+
+        This is the result for plain Patroni, with logins from the Secrets that the operator keeps for each user.
+        """
         layout = await super().layout(kubectl, group, container, user)
         usual = f"postgres.{group.name}.credentials.postgresql.acid.zalan.do"
         known = [login for login in layout.logins if login.secret or login.variable]

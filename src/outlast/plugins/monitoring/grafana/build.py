@@ -1,7 +1,7 @@
 """Generates the shipped Grafana dashboards: ``python -m outlast.plugins.monitoring.grafana.build``.
 
 This requires grafana-foundation-sdk from the ``dev`` extra. Using the dashboards does not. A test checks that
-the generated files match the catalogue.
+the generated files match the definitions in ``DASHBOARDS``.
 """
 
 from __future__ import annotations

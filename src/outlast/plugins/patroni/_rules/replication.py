@@ -131,9 +131,10 @@ def check_rewind_requirements(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_hints(deployment: Deployment) -> Iterator[Problem]:
-    """Report that ``wal_log_hints`` is off, where the cluster may have data checksums instead.
+    """Report that ``wal_log_hints`` is off, unless ``check_rewind_requirements`` already reports it for that node.
 
-    The files cannot show whether a running cluster has checksums.
+    This is only a warning, because data checksums would also let pg_rewind work, and the files cannot show whether
+    a running cluster has them.
     """
     for node in deployment.patroni.nodes:
         if _lacks_hints(node) and not _cannot_rewind(node):
@@ -141,7 +142,7 @@ def check_hints(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _refused(deployment: Deployment, *names: str) -> Iterator[FileSetting]:
-    """Yield the parameters in the DCS that Patroni replaces with its defaults."""
+    """Yield each named parameter whose value in the dynamic configuration Patroni rejects in favour of its default."""
     for dynamic in deployment.patroni.reviewed_dynamics:
         for name in names:
             setting = dynamic.settings[f"postgresql.parameters.{name}"]

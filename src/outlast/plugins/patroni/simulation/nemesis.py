@@ -1,4 +1,4 @@
-"""Runs a drill's timeline in virtual time, by the rules of ``outlast.run.nemesis``."""
+"""Injects and heals a drill's faults in simulated time, as ``outlast.run.nemesis`` does on a real cluster."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ class VirtualNemesis:
             self._heal(fault)
 
     def settle(self, timeout_s: float) -> bool:
-        """Wait until the cluster has settled, and return whether it has."""
+        """Wait until the cluster is healthy and every running Patroni is idle. Return False on a timeout."""
         deadline = self._clock.now + timeout_s
         while not self._cluster.is_settled():
             if self._clock.now >= deadline:
@@ -113,10 +113,11 @@ class VirtualNemesis:
             world.note(", ".join(targets), _describe(step))
             world.advance()
             undo = getattr(aimed, step.fault)()
+        # ConfigError is possible, because a partition may have nothing to cut once roles have changed.
         except (
             HostError,
             ConfigError,
-        ) as error:  # a partition may have nothing to cut once roles have changed
+        ) as error:
             self._record_failure(step, error)
             return None
         finally:
@@ -130,9 +131,9 @@ class VirtualNemesis:
         return self._open[-1]
 
     def _aim(self, step: PlannedInjection, rng: random.Random) -> tuple[str, ...]:
-        """Wait until the step's target resolves, and return its hosts.
+        """Wait until the step's target, such as ``primary``, matches some hosts, and return them.
 
-        A repeated step queues behind an earlier repetition that is still waiting for its target.
+        If an earlier repetition of the same step is still waiting for its target, this step waits for it first.
         """
         deadline = min(self._end, self._clock.now + self._promised_s + FAILOVER_GRACE_S)
         while any(is_repeat_of(step, earlier) for earlier in self._aiming):

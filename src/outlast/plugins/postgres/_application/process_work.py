@@ -18,7 +18,7 @@ SETTLED_NS: Final = 3 * NS_PER_S
 _SECOND_SAMPLES: Final = 2
 _RATE_SAMPLES: Final = 4
 _LOGIN_NS: Final = 3 * NS_PER_S // 4
-"""The age below which a connection's replies are ignored, because they may only show that a pool has logged in."""
+"""The age below which a connection's replies do not count as work. They may only show that a pool has logged in."""
 _LEAST_RATE_OF_CONNECTIONS: Final = 2 / 3
 _LEAST_RATE_OF_PROCESSES: Final = 0.85
 
@@ -30,8 +30,9 @@ class _ProcessUse:
     Attributes:
         connections: The number of connections that were not waiting for a reply.
         busy: The owner's PID for each connection that received replies, by socket inode.
-        newest_ns: When the newest connection with a responsive peer was opened.
-        blocked_ns: Like ``newest_ns``, but only for connections that wait for a reply, for example on a lock.
+        newest_ns: When the newest connection was opened, among those whose peer was responding.
+        blocked_ns: When the newest connection was opened, among those whose peer was responding and that were
+            waiting for a reply, for example because of a lock.
     """
 
     connections: int = 0
@@ -71,10 +72,10 @@ class ProcessWork:
         self._samples.append((sample["at_ns"], dict(uses)))
 
     def parts(self, since_ns: int, fault_ns: int, locks: int, from_ns: int = 0) -> Iterator[ProgramPart]:
-        """Yield the query activity for each process name.
+        """Yield, for each process name, the times at which the processes of that name counted as working.
 
-        If several processes or connections of that name were busy, also yield when their number was at its usual
-        level.
+        If several processes or connections of that name were busy before the fault, also yield the times at which
+        their number, or their reply rate, was back at about that level.
 
         Args:
             locks: How many advisory locks the program held throughout.
@@ -86,8 +87,8 @@ class ProcessWork:
         for name in sorted({name for _, uses in samples for name in uses}):
             series = [(at_ns, uses.get(name, _ProcessUse())) for at_ns, uses in samples]
             replaced = {at_ns for at_ns, uses in samples if name in _replaced(usual, set(uses), locks)}
-            # A process that has lost the program's leader lock may be idle after it reconnects, or wait for the lock.
-            # That counts as working.
+            # A process may have lost the advisory lock that made it the program's leader. After it reconnects, it
+            # may then be idle or wait for the lock. Both count as working.
             idle = {at_ns for at_ns, use in series if (use.newest_ns if locks else use.blocked_ns) > fault_ns}
             excused = replaced | idle
             working = {at_ns for at_ns, use in series if use.replies}
@@ -117,11 +118,14 @@ def _summed(series: _Series, samples: int) -> _Series:
 
 
 def _strengths(name: str, series: _Series, since_ns: int, fault_ns: int) -> Iterator[ProgramPart]:
-    """Yield when the processes called ``name`` had as many busy workers, and as many connections, as before the fault.
+    """Yield the times at which the processes called ``name`` were as active as before the fault.
 
-    Reaching most of the earlier reply rate also counts: a pool that shrinks keeps its rate, and an overloaded machine
-    keeps the count. Both fall when workers die. The baseline is the quietest second, so that a spike does not raise
-    it.
+    One result compares the number of busy processes, and another the number of connections. Each is yielded only if
+    that number was above 1 before the fault.
+
+    A sample passes if it reaches either the earlier number or most of the earlier reply rate. Either suffices,
+    because a pool that shrinks keeps its rate, and an overloaded machine keeps the number. Both fall when workers
+    die. The earlier rate is that of the quietest second, so that a spike does not raise it.
     """
     seconds = [(at_ns, use) for at_ns, use in _summed(series, _SECOND_SAMPLES) if since_ns < at_ns < fault_ns]
     per_second = min((use.replies for _, use in seconds[_RATE_SAMPLES:]), default=0)

@@ -31,15 +31,15 @@ from outlast.units import NS_PER_S
 
 INTERVAL_S: Final = 0.2
 _AT_RISK_INTERVAL_S: Final = 0.01
-"""The sampling interval while a standby is missing or lagging.
+"""The interval at which a primary is sampled while a standby is missing or lagging.
 
-It is short, because only in that state can a commit that is older than the last sample be lost.
+Only in that state can a commit that is older than the last sample be lost, so samples are then taken more often.
 """
 _STANDBY_INTERVAL_S: Final = 0.25
 _CALM_INTERVALS: Final = 8
-"""The factor by which standbys are polled less often while all of them keep up with a primary.
+"""How many times longer the pause between polls of a standby is while all standbys keep up with a primary.
 
-In that state, none of them can have been promoted.
+A poll looks for a promotion, and a standby that still follows a primary cannot have been promoted.
 """
 _TIMEOUT_S: Final = 2.0
 _SILENT_NS: Final = 300_000_000
@@ -75,9 +75,10 @@ class PrimarySample(NamedTuple):
 
     Attributes:
         connection: The sequence number of the sampler's connection. If it changes, the server may have restarted.
-        next_xid: The snapshot's xmax, which forms the snapshot together with ``running``. It has 64 bits, whereas the
-            other transaction IDs have 32.
-        uncommitted: The transactions since the previous sample that are running or were rolled back.
+        next_xid: The xmax of the transaction snapshot: no transaction from this ID on had finished. ``running``
+            lists the unfinished ones below it. This ID has 64 bits, whereas the other transaction IDs have 32.
+        uncommitted: The transactions that are running or were rolled back, among the IDs from the previous sample's
+            ``next_xid`` up to this one's.
         waiting: The transactions that wait for a standby.
         sessions: How many connections the application has.
         is_sync: Whether synchronous_standby_names is set.
@@ -112,7 +113,8 @@ class Term:
     Attributes:
         commit_settings: The values of synchronous_commit in the server's configuration and role settings.
         is_complete: Whether the server's WAL was read to the end after the last sample.
-        replicated: The LSN up to which a synchronous standby had received this WAL after the last sample.
+        replicated: The highest LSN up to which a synchronous standby had received this WAL, as read from the
+            standbys' files after the last sample.
     """
 
     node: str
@@ -232,8 +234,8 @@ class PrimarySampler:
         if term is not None and (term.wal.source, term.wal.timeline) == (source, sample.timeline):
             if term.samples[-1].connection == sample.connection:
                 return term
-            # The server may have restarted. If it lost unsynced WAL, it overwrites the same positions, which starts a
-            # new term.
+            # The sampler has reconnected, so the server may have restarted. If it lost unsynced WAL, it writes
+            # different records at the same positions. That needs a new ``Term``, with its own copy of the WAL.
             start = term.wal.shared_until(partial(source.read, sample.timeline), 0, skip_missing=True)
             if start == term.wal.end and sample.flushed >= term.samples[-1].flushed:
                 return term

@@ -1,4 +1,4 @@
-"""The entries of a failure's timeline, and the times that all failures share."""
+"""Helpers and shared timings for the drills that an assessment runs, one for each kind of failure."""
 
 from __future__ import annotations
 

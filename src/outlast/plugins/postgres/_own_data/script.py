@@ -110,9 +110,9 @@ class SqlScript:
         return SqlStatement("\\" + self._take(len(self._line)).strip(), self._number)
 
     def _completed(self, token: str) -> str:
-        """Read to the end of the string or comment that a token opens.
+        """Read to the end of the quoted text or the comment that ``token`` opens.
 
-        Return the string, or whitespace for a comment.
+        Return the quoted text, or whitespace for a comment. A token that opens neither is returned unchanged.
         """
         if token == "--":
             self._note(self._take(len(self._line)).strip())

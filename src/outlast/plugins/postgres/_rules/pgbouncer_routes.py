@@ -1,4 +1,7 @@
-"""Rules for the route through PgBouncer. A finding is an error only if HAProxy's writes cannot reach a node."""
+"""Review rules for connections through PgBouncer.
+
+A problem is an error only if it stops the writes that HAProxy sends through PgBouncer from reaching a node.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +40,10 @@ def _is_placed(pooler: PgbouncerConfig, deployment: Deployment) -> bool:
 
 
 def _write_address(pooler: PgbouncerConfig, deployment: Deployment) -> str:
-    """Return the address at which HAProxy certainly sends writes through ``pooler`` to the node on its host, or ""."""
+    """Return the address at which HAProxy connects to ``pooler`` to send writes to the node on the pooler's host.
+
+    Return "" if the files do not show for certain that HAProxy does so.
+    """
     if not pooler.is_complete:
         return ""
     for haproxy in deployment.haproxy:
@@ -90,7 +96,11 @@ def _ports_of(proxies: list[HaproxyConfig]) -> set[int]:
 
 
 def _cuts_off_writes(pooler: PgbouncerConfig, deployment: Deployment) -> bool:
-    """Return whether HAProxy sends a node's writes to ``pooler``, but no write database leads to that node."""
+    """Return whether HAProxy sends a node's writes to ``pooler``, but the pooler cannot pass them on to that node.
+
+    That is so if every database entry has a wrong port or always connects to another node. Entries whose names
+    suggest read-only use are ignored.
+    """
     if not _write_address(pooler, deployment):
         return False
     own = _nodes_beside(pooler, deployment)
@@ -157,7 +167,7 @@ def _fixed_host_words(database: PooledDatabase, node: DatabaseNode, deployment: 
 def check_fixed_hosts(deployment: Deployment) -> Iterator[Problem]:
     """Report a database entry that always connects to one node.
 
-    Entries that are named for reads or reports are skipped, because they are tied to a node on purpose.
+    An entry whose name mentions reads, reports or a standby is skipped, because it is tied to a node on purpose.
     """
     for pooler in _readable_poolers(deployment):
         is_cut_off = _is_placed(pooler, deployment) and _cuts_off_writes(pooler, deployment)
@@ -188,8 +198,8 @@ def check_fixed_hosts(deployment: Deployment) -> Iterator[Problem]:
 def check_ports(deployment: Deployment) -> Iterator[Problem]:
     """Report a database entry for localhost whose port is not that of the local node or HAProxy.
 
-    Unless the files are grouped by host, an unseen proxy may listen on that port. The finding is then certain only if
-    some PgBouncer connects to its node's port directly.
+    Unless the user gave a directory of files for each host, a proxy that is not in the reviewed files may listen on
+    that port. The problem can then be certain only if some PgBouncer connects directly to its node's port.
     """
     poolers = _readable_poolers(deployment)
     shows_all = deployment.stack.is_by_host or any(_uses_node_port(pooler, deployment) for pooler in poolers)
@@ -227,8 +237,8 @@ def _uses_node_port(pooler: PgbouncerConfig, deployment: Deployment) -> bool:
 def check_listen_addresses(deployment: Deployment) -> Iterator[Problem]:
     """Report a PgBouncer that does not listen where other hosts connect.
 
-    ``listen_addr`` may be set in a missing included file, or replaced by a systemd socket unit, so neither case is an
-    error.
+    The problem is not an error if an included file is missing, because that file may set ``listen_addr``. Nor is it
+    an error if the host has a systemd socket unit for PgBouncer, which replaces ``listen_addr``.
     """
     for pooler in _readable_poolers(deployment):
         at, listening = pooler.settings["listen_addr"], pooler.listen_addresses

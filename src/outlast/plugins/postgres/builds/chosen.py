@@ -16,15 +16,20 @@ PRELOADS: Final = ("shared_preload_libraries", "session_preload_libraries", "loc
 
 
 def postgres_origin(spec: ClusterSpec) -> Origin:
-    """Return the ``Origin`` that the cluster's ``bin`` or ``image`` selects. Raises UnavailableError."""
+    """Return where to look for the cluster's PostgreSQL. Raises UnavailableError.
+
+    That is the directory of the build that ``bin`` selects, or else the name of the cluster's image, or else None
+    for the installations on this machine.
+    """
     own = own_program(spec, system(spec.system).server_build(spec) if spec.bin else "postgres")
     return spec.image if own is None else own.parent
 
 
 def postgres_of(spec: ClusterSpec) -> PostgresInstall:
-    """Return the PostgreSQL build that matches a cluster's version, origin, TLS setting, libraries and extensions.
+    """Return the PostgreSQL build that a cluster runs.
 
-    Raises UnavailableError if no build matches.
+    The build must match the cluster's version, ``bin``, ``image`` and ``tls`` settings. Among such builds, one that
+    has the cluster's preloaded libraries and extensions is preferred. Raises UnavailableError if no build matches.
     """
     libraries = preloaded_libraries(spec)
     return find(

@@ -112,10 +112,10 @@ def fetched_folder() -> Path:
 
 @cache
 def installed(origin: Origin = None) -> tuple[PostgresInstall, ...]:
-    """Return every complete PostgreSQL installation at an origin. The result is cached.
+    """Return every complete PostgreSQL installation in an image, in a directory, or (for None) on this machine.
 
-    Releases come before pre-releases, and newer versions before older ones. Among equal versions, the build
-    bundled in the wheel comes first.
+    Releases come before pre-releases, and newer versions before older ones. Among equal versions, the build bundled
+    in the wheel comes first. The result is cached.
     """
     installs, image = [], origin if isinstance(origin, str) else None
     if image:
@@ -161,9 +161,10 @@ def find(
         tls: Whether the build must have been built with OpenSSL.
         libraries: Among the builds of one major version, one that has these libraries is preferred.
         prefer: An exact version that is preferred among otherwise equal builds.
-        _extensions: Builds that lack fewer of these are preferred, after ``libraries``.
-        _lacks: A function that counts a build's other missing features. Builds with a lower count are preferred,
-            after ``_extensions``.
+        _extensions: The wanted extensions. A build that lacks fewer of them is preferred, but ``libraries`` matters
+            more.
+        _lacks: A function that counts a build's other missing features. A build with a lower count is preferred,
+            but ``_extensions`` matters more.
 
     Raises:
         UnavailableError: No installation matches. The message lists the available ones.

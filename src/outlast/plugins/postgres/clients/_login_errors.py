@@ -17,7 +17,10 @@ _LOCATION: Final = re.compile(r"^LOCATION:  .*\n?", re.MULTILINE)
 
 
 def report_sqlstates(pgconn: Any) -> None:
-    """Make a new connection's error messages verbose. psycopg does not wrap the function that does so."""
+    """Make a new connection's error messages verbose, so that they include the SQLSTATE.
+
+    This calls libpq directly, because psycopg does not wrap ``PQsetErrorVerbosity``.
+    """
     if set_verbosity := getattr(_libpq(), "PQsetErrorVerbosity", None):  # a static build may not export it
         set_verbosity(ctypes.c_void_p(pgconn.pgconn_ptr), _VERBOSE)
 

@@ -1,4 +1,7 @@
-"""Records pgbench's transactions from its progress lines. Each transaction gets the time of the line that counts it."""
+"""Records pgbench's transactions from its progress lines.
+
+A progress line gives only a rate, so all the transactions that it covers are recorded at the time it is read.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,7 @@ class PgbenchWorker(ProgramWorker):
         self._reported_s, self._counted, self._is_committing = 0.0, 0, False
         self._has_lost_client = False
         ended = super()._once()
-        # Restart only after a success: a script that never worked would fail again.
+        # Restart pgbench only if it has committed at least once: a script that never worked would fail again.
         self._restarts = self._has_worked
         return ended
 

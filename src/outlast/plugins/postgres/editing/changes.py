@@ -39,7 +39,10 @@ from outlast.plugins.postgres.system import PostgresSystem
 from outlast.systems.registry import system
 
 ATTEMPTS_MAX: Final = 8
-"""The most edits that are tried for one editor and one group of settings. Verifying each edit costs an import."""
+"""The most edits that are tried for one editor and one group of settings.
+
+The number is limited, because verifying an edit means importing the user's files again.
+"""
 _NO_CONTEXT: Final = (
     "The diff omits lines that may contain secrets. Apply it with patch -p1 or git apply --unidiff-zero."
 )
@@ -51,16 +54,18 @@ class UserFiles:
     """The user's files that a cluster was read from, with the means to edit and reread them.
 
     Attributes:
-        other_specs: If the nodes' settings may differ, one more spec for each further node. An edit must give all of
-            them the new values.
+        other_specs: If the nodes' settings may differ, one more spec for each further node. An edit is accepted
+            only if it gives the new values to ``spec`` and to all of these.
         snapshot: Every file that was read.
-        read: Reads the cluster again, with the given ``KEY=VALUE`` overrides. With ``other_specs``, it returns the
-            new ``spec`` followed by the new ``other_specs``. Raises ConfigError.
+        read: A function that reads the cluster from the files again, applying the given ``KEY=VALUE`` overrides. If
+            there are ``other_specs``, it returns the new ``spec`` followed by the new ``other_specs``. Raises
+            ConfigError.
         overrides: The user's ``--set`` options.
         editors: The editors to try, in order, each with its files.
         origins: The lines of the user's files that set each key's present value.
         is_described: Whether the cluster comes from a preset or a cluster file, so that ``--set`` can change it.
-        is_slow_to_read: Whether to verify all edits at once first, and one by one only if that fails.
+        is_slow_to_read: Whether reading the files is slow. If so, all edits are first verified together, and one by
+            one only if that fails.
     """
 
     spec: ClusterSpec
@@ -74,7 +79,9 @@ class UserFiles:
     is_slow_to_read: bool = False
 
     def changes(self, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
-        """Return a diff for each file that can take some of the settings, and steps for the others.
+        """Return the changes that apply ``settings``: a diff for each file that can be edited, and manual steps.
+
+        The steps cover the settings that no edit of a file could apply.
 
         Args:
             settings: The new values by key, as ``--set`` takes them. Raises ConfigError if the cluster cannot have
@@ -108,8 +115,8 @@ class UserFiles:
             if groups:
                 yield _as_options(change.only(path for group in groups for path in group))
             return
-        # Prefer the steps of the deployment tool, then those of the manager, and then those of PostgreSQL and
-        # HAProxy.
+        # Several editors may offer manual steps for a setting. Prefer the editor of the user's deployment tool,
+        # then that of the cluster manager, and then those of PostgreSQL and HAProxy.
         shared = [EDITORS["postgresql"], EDITORS["haproxy"]]
         own = [editor for editor, _ in self.editors if editor not in shared]
         known = [*own, *filter(None, [EDITORS.get(self.spec.system)]), *shared]
@@ -135,8 +142,8 @@ class _Editing:
 
     Attributes:
         done: The keys and files that each editor has changed, by the editor's index.
-        checks_each: Whether each edit is verified at once. If False, the first proposed edit is accepted, and
-            ``is_right_so_far`` must verify them all afterwards.
+        checks_each: Whether each edit is verified as soon as it is proposed. If False, the first proposed edit is
+            accepted unverified, and ``is_right_so_far`` must verify all edits afterwards.
     """
 
     files: UserFiles
@@ -170,7 +177,11 @@ class _Editing:
         return self._is_right({file: self.snapshot.content(file) or b"" for file in edited}, ())
 
     def _is_right(self, contents: Mapping[str, bytes], group: Sequence[Path]) -> bool:
-        """Return whether the edits can be shown as diffs, and change exactly ``group`` and the keys already done."""
+        """Return whether the new file ``contents`` can be shown as diffs, and give the wanted cluster when reread.
+
+        The wanted cluster has the new values for the keys in ``group`` and for those edited earlier, and no other
+        change.
+        """
         paths = [*group, *(path for done, _ in self.done.values() for path in done)]
         files, kept = self.files, [text for text in self.files.overrides if not _overlaps(text, paths)]
         try:
@@ -191,7 +202,7 @@ class _Editing:
         return validate(ClusterSpec, document)
 
     def diffs(self) -> Iterator[ConfigChange]:
-        """Yield each file's diff. An editor's follow-up comes with the last of its files."""
+        """Yield each file's diff. An editor's manual steps are attached to the last file that it changed."""
         steps: dict[str, list[str]] = {}
         for index, (paths, changed) in self.done.items():
             editor, names = self.files.editors[index]
@@ -226,9 +237,9 @@ def _leaves(value: JsonValue, path: Path = ()) -> Iterator[tuple[Path, JsonValue
 
 
 def _changed(before: ClusterSpec, after: ClusterSpec, stated: Sequence[str]) -> dict[Path, JsonValue]:
-    """Return the values in the overrides ``stated`` that differ from the current ones.
+    """Return the new value of each key that the ``KEY=VALUE`` overrides in ``stated`` actually change.
 
-    Mappings are compared by entry.
+    If an override sets a mapping, each of its entries is compared separately.
     """
     old, new = dict(_leaves(to_document(before))), dict(_leaves(to_document(after)))
     changed: dict[Path, JsonValue] = {}
@@ -243,7 +254,7 @@ def _changed(before: ClusterSpec, after: ClusterSpec, stated: Sequence[str]) -> 
 
 
 def _groups(change: SettingsChange) -> list[list[Path]]:
-    """Return the keys in groups that make sense only together, such as a manager's timeouts."""
+    """Split the changed keys into groups that must be edited together, such as a cluster manager's timeouts."""
     groups: dict[Path, list[Path]] = {}
     for path in change.settings:
         if path in SYNC_PATHS or (len(path) == 2 and str(path[1]).startswith("synchronous_")):
@@ -251,8 +262,8 @@ def _groups(change: SettingsChange) -> list[list[Path]]:
         elif "watchdog" in path[:2]:
             group = ("watchdog",)
         else:
-            # An import omits commands, so an edit of one cannot be verified. Each command therefore gets its own
-            # group.
+            # Settings such as archive_command are not imported, so rereading the files cannot verify an edit of
+            # one. Each ``*_command`` setting therefore gets its own group.
             group = path if len(path) > 2 or str(path[-1]).endswith("_command") else path[:1]
         groups.setdefault(group, []).append(path)
     return list(groups.values())
@@ -261,7 +272,8 @@ def _groups(change: SettingsChange) -> list[list[Path]]:
 def _effective(spec: ClusterSpec) -> dict[Path, str]:
     """Return a cluster's values in normalised form, including the effective timeouts that are not set explicitly."""
     values = {path: plain_value(switch(value)) for path, value in _leaves(to_document(spec))}
-    del values["differences",]  # an edit shifts the line numbers that they record
+    # Ignore the recorded differences from the user's files: they contain line numbers, which an edit shifts.
+    del values["differences",]
     # Ignore which node is the primary: an import guesses it from the tags, so an edit of the tags may change it.
     values |= {
         ("nodes", index, "role"): "standby" for index, node in enumerate(spec.nodes) if node.role == "primary"

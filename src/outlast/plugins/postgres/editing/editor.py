@@ -33,7 +33,7 @@ class SettingsChange:
 
     Attributes:
         before: The user's cluster.
-        after: The cluster with the whole remedy applied.
+        after: The cluster with all the new settings, including any that ``only`` has removed from ``settings``.
         settings: The new values, by their keys in the cluster file.
         origins: The lines of the user's files that state each key's present value.
         snapshot: The user's files as they were read.
@@ -76,15 +76,16 @@ class SettingsChange:
 
 
 class ConfigEditor:
-    """Changes settings in one kind of file. Override what applies.
+    """Changes settings in one kind of file. A subclass overrides the methods that apply to it.
 
-    An editor may propose wrong edits: its output is imported again, and is used only if that gives the wanted
-    cluster. An editor that is registered under a system's name also gives the steps for that system's running
-    clusters.
+    An editor's edits need not be right. Outlast imports the edited files again, and uses the edit only if that
+    gives the wanted cluster. An editor that is registered under the name of a system, such as ``patroni``, also
+    gives the manual steps for changing a running cluster of that system.
 
     Attributes:
         formats: The names of the importers whose files this editor changes.
-        is_always_strict: For a system's editor, whether the system's ``sync=on`` blocks commits as ``strict`` does.
+        is_always_strict: Whether, in the system under whose name this editor is registered, ``sync=on`` blocks
+            commits when no standby is left, as ``sync=strict`` does.
     """
 
     formats: tuple[str, ...] = ()
@@ -107,7 +108,10 @@ EDITORS: Final = Registry[ConfigEditor]("editors", ConfigEditor)
 
 
 def falls_back(spec: ClusterSpec) -> bool:
-    """Return whether commits become asynchronous when no standby is left. PostgreSQL alone cannot do that."""
+    """Return whether commits become asynchronous when no standby is left.
+
+    That needs a cluster manager, because PostgreSQL alone keeps waiting for a standby.
+    """
     manager = EDITORS.get(spec.system)
     return spec.sync == "on" and not (manager and manager.is_always_strict)
 

@@ -41,7 +41,8 @@ class LongTransaction(SqlFault):
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         for target in injection.targets:
-            # The user's own files configure this server, so only the cluster object knows how to log in.
+            # Such a lab runs the user's deployment files, so only the cluster object knows how to log in to the
+            # server.
             if isinstance(cluster, HasSealedHosts):
                 session = str(injection.details["application"])
                 await leave_running(cluster, target, session, self.hold, cluster.spec.database)

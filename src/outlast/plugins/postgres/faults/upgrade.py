@@ -31,7 +31,8 @@ CLONE_TIMEOUT_S: Final = 900.0
 class Upgrade(Fault):
     """The base class of upgrades.
 
-    An upgrade replaces the binaries that the spec's ``bin`` selects with the ones installed on this machine.
+    The cluster starts on old binaries, which its ``bin`` or ``version`` setting selects. An upgrade moves it to
+    binaries that are installed on this machine.
     """
 
     mechanism = Mechanism.UPGRADE
@@ -51,7 +52,7 @@ class Upgrade(Fault):
         """Perform the upgrade, which may leave nodes stopped. Raises ClusterError."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Require an upgradable cluster, and a version to upgrade to."""
+        """Return why this cluster cannot be upgraded, such as a lack of a version to upgrade to, or None."""
         if not isinstance(cluster, Upgradable):
             return (
                 f"cannot upgrade this {cluster.spec.system} cluster: upgrades require Patroni without a standby "
@@ -104,7 +105,11 @@ class MinorUpgrade(Upgrade):
     )
 
     def refusal(self, spec: ClusterSpec) -> str | None:
-        """Require an old build in ``bin``, and an installation of the same major version."""
+        """Return a reason to refuse unless ``bin`` selects an old build of PostgreSQL or Patroni.
+
+        Raises UnavailableError if this machine has no installation of the same PostgreSQL major version to upgrade
+        to.
+        """
         after = self.outcome(spec, {})
         postgres_of(after)
         return (
@@ -114,7 +119,7 @@ class MinorUpgrade(Upgrade):
         )
 
     def outcome(self, spec: ClusterSpec, params: Mapping[str, JSON]) -> ClusterSpec:
-        """Switch to the installed binaries of the same major version."""
+        """Return the spec changed to use this machine's Patroni, and its PostgreSQL of the same major version."""
         return _installed(spec, postgres_of(spec).major, "postgres", "patroni")
 
     async def carry_out(self, cluster: Cluster, primary: str, params: Mapping[str, JSON]) -> None:
@@ -137,7 +142,7 @@ class MajorUpgrade(Upgrade):
     )
 
     def refusal(self, spec: ClusterSpec) -> str | None:
-        """Require a newer installed version, and no WAL archive."""
+        """Return a reason to refuse if the cluster archives its WAL, or if no newer major version is installed."""
         if spec.backup:
             return "the WAL archive would reject WAL from the new version; use --set backup=off"
         major = postgres_of(spec).major
@@ -149,7 +154,7 @@ class MajorUpgrade(Upgrade):
         )
 
     def outcome(self, spec: ClusterSpec, params: Mapping[str, JSON]) -> ClusterSpec:
-        """Switch to the newest installed version, unless ``roll_back`` is set."""
+        """Return the spec changed to use the newest installed version, or unchanged if ``roll_back`` is set."""
         return spec if flag(params, "roll_back") else _installed(spec, None, "postgres")
 
     async def carry_out(self, cluster: Cluster, primary: str, params: Mapping[str, JSON]) -> None:
@@ -161,7 +166,8 @@ class MajorUpgrade(Upgrade):
 class LogicalUpgrade(MajorUpgrade):
     """An upgrade by logical replication.
 
-    During a trial period, the old primary replicates from the new one, so a rollback loses no data either.
+    After the switch, the old primary replicates from the new one for a trial period. A rollback therefore keeps the
+    writes that the new version accepted.
     """
 
     name = "logical_upgrade"
@@ -177,7 +183,10 @@ class LogicalUpgrade(MajorUpgrade):
     )
 
     def refusal(self, spec: ClusterSpec) -> str | None:
-        """Also require logical decoding, and a spare standby to rebuild."""
+        """Return a reason to refuse if the cluster lacks logical decoding, or a spare standby to rebuild.
+
+        The conditions of a major upgrade apply too.
+        """
         if POSTGRESQL.of(spec).parameters.get("wal_level") != "logical":
             return "logical decoding is required; use --set postgresql.parameters.wal_level=logical"
         if len(spec.nodes) < (3 if spec.sync == "strict" else 2):

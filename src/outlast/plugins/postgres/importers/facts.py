@@ -1,4 +1,7 @@
-"""Derives the key facts (manager, nodes, roles, sync, timing, version) of an imported cluster, with their evidence."""
+"""Summarises an imported cluster: its manager, nodes, roles, synchronous mode, timeouts and version.
+
+Each value comes with its evidence: where in the user's files it was read, or why it was assumed or is unknown.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ from outlast.plugins.postgres.section import POSTGRESQL
 SYNC_KEYS: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_standbys",))
 _NAMES_SHOWN: Final = 5
 _IMPLIED: Final = 5
-"""The minimum strength at which a claim about the manager is more than a guess."""
+"""The lowest score at which a file's evidence for a cluster manager is more than a guess. See ``Draft.claim``."""
 
 
 def facts_of(
@@ -56,7 +59,10 @@ def facts_of(
 
 
 def _recorded(draft: Draft, fact: Fact, *bases: Basis) -> FactEvidence | None:
-    """Return the first evidence that an importer recorded for a fact, trying ``bases`` in order."""
+    """Return the evidence that an importer recorded for one property of the cluster, such as its version, or None.
+
+    ``bases`` lists the acceptable kinds of evidence (read, assumed or unknown), the preferred kind first.
+    """
     items = [item for item in draft.evidence.get(fact, []) if item.reason not in draft.supplied]
     return next((item for basis in bases for item in items if item.basis is basis), None)
 
@@ -66,7 +72,10 @@ def _option(text: str) -> FactEvidence:
 
 
 def _setting(draft: Draft, fact: Fact, paths: Sequence[Path], otherwise: FactEvidence) -> FactEvidence:
-    """Return the evidence for a fact that is defined by the settings at ``paths``, or else ``otherwise``."""
+    """Return where the value of ``fact`` came from, given that the settings at ``paths`` determine it.
+
+    The result is ``otherwise`` if no option, file, importer or default accounts for the value.
+    """
     if option := next(filter(None, (setting_option(draft, path) for path in paths)), None):
         return FactEvidence(Basis.READ, option)
     if path := next((path for path in paths if path in draft.settings), None):

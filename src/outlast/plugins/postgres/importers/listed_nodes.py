@@ -1,4 +1,4 @@
-"""Converts the servers that a proxy lists into nodes of the draft."""
+"""Converts the servers that a proxy's configuration lists into nodes of the cluster that is being imported."""
 
 from __future__ import annotations
 
@@ -23,9 +23,10 @@ class ListedServer:
 
 
 def listed_nodes(draft: Draft, lists: Sequence[Sequence[ListedServer]]) -> dict[ListedServer, DraftNode]:
-    """Return each server's node, added to the draft if it is new.
+    """Return the node for each server. A new node is added to ``draft``, the cluster that is being imported.
 
-    Two ports of one host in one list are two nodes, and so are two hosts that have the same label.
+    If one list has the same host with two ports, these are two nodes. Two different hosts are also two nodes, even
+    if the proxy gives them the same name.
     """
     servers = [server for listed in lists for server in listed]
     shared = {

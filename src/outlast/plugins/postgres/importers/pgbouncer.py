@@ -60,7 +60,7 @@ _OF_POOL: Final = {
     "pool_size": "default_pool_size",
     "reserve_pool": "reserve_pool_size",
 }
-"""Options of a database or a user, and the general setting that each overrides."""
+"""Maps each option of a ``[databases]`` or ``[users]`` entry to the ``[pgbouncer]`` setting that it overrides."""
 _DATABASE: Final = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9])?")
 
 
@@ -130,7 +130,7 @@ def _compare_address(draft: Draft, line: Assignment | None, at: At) -> None:
 
 
 def pgbouncer_defaults(draft: Draft) -> None:
-    """Apply PgBouncer's defaults to the keys that have no other default yet."""
+    """Give the imported cluster PgBouncer's own defaults, except for keys that already have a default."""
     for name, value in _DEFAULTS.items():
         draft.default(("pgbouncer", name), value, "PgBouncer's default")
 
@@ -155,7 +155,10 @@ def _expanded(
 
 
 def _database(draft: Draft, lines: Mapping[str, Assignment]) -> Assignment | None:
-    """Return the ``[databases]`` entry for the application's database, and note how each entry was used."""
+    """Return the ``[databases]`` entry for the application's database, or None if there are no entries.
+
+    For every entry, also record in ``draft`` whether it was imported or left out.
+    """
     names = {name: options_of(line.value).get("dbname", name) for name, line in lines.items()}
     known = draft.settings.get(("database",), (None,))[0]
     fitting = [
@@ -187,7 +190,7 @@ def _server(database: Assignment) -> tuple[str, str]:
 
 
 def _pool(draft: Draft, database: Assignment | None, users: Mapping[str, Assignment]) -> None:
-    """Import the pool settings of the database entry, and then those of the application's user, which override them."""
+    """Import the pool settings of the database entry and of the application's user. The user's take precedence."""
     options = options_of(database.value) if database else {}
     user = users.get(options.get("user") or str(draft.settings.get(("user",), ("",))[0]))
     for precedence, line in enumerate((database, user), start=Precedence.OVERRIDE):

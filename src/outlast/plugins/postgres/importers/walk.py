@@ -1,4 +1,4 @@
-"""Reads the values of a user's document, and notes the values that no importer read."""
+"""Reads values from a user's configuration file, and records the unread ones as not imported."""
 
 from __future__ import annotations
 
@@ -18,7 +18,11 @@ Mapped = dict[str, JsonValue]
 
 
 class Walk:
-    """Reads a document into a draft. It remembers which values were read, so that ``rest`` can note the others."""
+    """Gives an importer the values of a parsed file, and remembers which of them were read.
+
+    ``rest`` then records the unread values as not imported. The records go into ``draft``, the cluster that is
+    being imported.
+    """
 
     def __init__(self, document: Document, draft: Draft, file: str) -> None:
         self._document = document
@@ -84,7 +88,9 @@ class Walk:
             self.draft.leave_out(self.at(*path), why, harmless=harmless or value in ("", [], {}))
 
     def rest(self, why: str, *path: str | int, harmless: str = "") -> None:
-        """Note every unread value below a path as not imported, with the reason ``why``. Secrets get their own reason.
+        """Record every unread value below a path as not imported, with the reason ``why``.
+
+        For a password or another secret, the reason says instead that secrets are never imported.
 
         Args:
             harmless: A regular expression for the dotted keys, relative to the path, whose omission is harmless.
@@ -92,8 +98,8 @@ class Walk:
         for leaf in list(self._leaves(self.get_unseen(*path), path)):
             self._seen.add(leaf)
             secret = any(is_secret(str(part)) for part in leaf)
-            # Do not print such a key: an unquoted brace or comma can turn a password, or its end, into a key without
-            # a value.
+            # Do not print a key that has no value and is a secret or is next to one. An unquoted brace or comma can
+            # turn a password, or the end of one, into such a key.
             siblings = self.get_unseen(*leaf[:-1])
             is_stray = self.get_unseen(*leaf) is None and (
                 secret or (isinstance(siblings, dict) and any(map(is_secret, siblings)))

@@ -88,9 +88,10 @@ class LogicalPeer:
         return conninfo(self.node.address, self.server.port, SUPERUSER, dbname=self.spec.database)
 
     async def subscribe(self, source: LogicalPeer, *, copy_data: bool) -> None:
-        """Subscribe to all tables of ``source``, on either its normal port or ``ASIDE_PORT``.
+        """Subscribe to all tables of ``source``.
 
-        With ``copy_data``, wait until the initial copy of every table is complete.
+        The subscription tries both the source's normal port and ``ASIDE_PORT``, where it listens while it runs
+        without its cluster manager. With ``copy_data``, wait until the initial copy of every table is complete.
         """
         await source.ask(f"CREATE PUBLICATION {NAME} FOR ALL TABLES")
         address, passfile = source.node.address, str(self.server.passfile)

@@ -26,12 +26,10 @@ async def sees_replication(connection: Connection) -> bool:
 
 
 async def with_marked_timeline(connection: Connection, seen: ServerView) -> ServerView:
-    """Record a primary's timeline in the marker table, or correct a standby's timeline from that table.
+    """Insert a primary's timeline into ``TIMELINE_TABLE``, or correct a standby's timeline from that table.
 
-    For a standby, the result is ``seen`` with the newest timeline that it has replayed. For a primary, it is
-    ``seen`` unchanged.
-
-    Raises psycopg.Error.
+    For a standby, the result is ``seen`` with its timeline raised to the newest one that is visible in the table.
+    For a primary, it is ``seen`` unchanged. Raises psycopg.Error.
     """
     # Ignore these errors: the table exists only while a workload runs, and a primary may have been made
     # read-only.

@@ -37,7 +37,7 @@ class Restricted(Protocol):
 
 @runtime_checkable
 class ProgramKit(Protocol):
-    """An ``OwnProgram`` that consists of several programs, which are built first and recorded by one process.
+    """A workload that builds and runs several external programs, and records them all from one process.
 
     Some of the programs may never write again after a fault.
     """

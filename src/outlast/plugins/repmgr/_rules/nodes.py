@@ -39,7 +39,7 @@ _LITTLE_WAL_MB: Final = 100
 
 
 def _with_parameters(deployment: Deployment) -> Iterator[tuple[RepmgrNode, FileSettings]]:
-    """Yield each data node whose PostgreSQL configuration is among the reviewed files, with those parameters."""
+    """Yield each node with its PostgreSQL parameters, if these are in the reviewed files. Witnesses are skipped."""
     for node in deployment.repmgr_nodes:
         if not node.is_witness and (server := deployment.plain_servers.get(node.settings.host)):
             yield node, server.parameters

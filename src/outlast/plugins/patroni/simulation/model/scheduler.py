@@ -49,7 +49,11 @@ class VirtualProcess:
 
 
 class Task(greenlet):  # type: ignore[misc]
-    """A thread of a process. ``ticket`` grows on each resume, and wake-ups with an older ticket are ignored."""
+    """A simulated thread of a ``VirtualProcess``.
+
+    ``ticket`` is a counter that grows each time a wait of the task ends. A scheduled wake-up carries the counter's
+    value, so a wake-up that belongs to an earlier wait is recognised and ignored.
+    """
 
     process: VirtualProcess
     ticket = 0
@@ -111,7 +115,10 @@ class Scheduler:
         self._main.switch()
 
     def fail(self, error: BaseException) -> None:
-        """End the run because of a bug in the simulation, even if Patroni catches the exception."""
+        """Record a bug in the simulation, which ends the run.
+
+        The error is stored instead of raised, so the run ends even if Patroni catches the exception.
+        """
         self.failure = self.failure or error
 
     def run(self, script: Callable[[], None]) -> None:
