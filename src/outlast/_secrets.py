@@ -1,7 +1,7 @@
 """Finds and hides secrets in settings, commands and logs.
 
-A secret is recognised by its name (``api_token``, ``password=`` in a connection string), by its place in a URL, or by
-a well-known shape, such as a private key.
+A secret is recognised by its name (``api_token``, ``password=`` in a connection string), by its position in a URL, or
+by a well-known shape, such as a private key.
 """
 
 from __future__ import annotations
@@ -102,8 +102,8 @@ def redacted_command(arguments: Iterable[str]) -> str:
 def redacted_log(text: str, secrets: Iterable[str]) -> str:
     """Return log lines with their secrets hidden.
 
-    A given secret that is very short or resembles an ordinary word is hidden only where the line identifies
-    it as a secret, as in ``password=``.
+    A value in ``secrets`` that is very short or resembles an ordinary word could also match harmless text. It is
+    therefore hidden only where the line marks it as a secret, as in ``password=``.
     """
     text = without(text, (secret for secret in secrets if not re.fullmatch(r"[a-z]{,11}|.{,5}", secret)))
     redactor = _Redactor()

@@ -191,7 +191,8 @@ def _serve(options: argparse.Namespace) -> int:
         signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
     # kio imports Hypothesis if it is installed, which would take a fifth of a node's startup time.
     sys.modules.setdefault("hypothesis", None)  # type: ignore[arg-type]
-    # After each system call, the event loop can wait this long for a snapshot thread to release the GIL.
+    # Shorten the GIL switch interval. While a snapshot thread runs, the event loop may have to wait for a whole
+    # interval to get the GIL back after each system call.
     sys.setswitchinterval(0.0005)
     try:
         import uvloop
@@ -295,8 +296,8 @@ def _restore(options: argparse.Namespace) -> int:
         config.data_dir / "snapshots", keep=settings.retention_count, codec=settings.compression
     )
     if not config.join:
-        # The node founds a new cluster, as on a first start. The old membership would identify its members by
-        # their old data directories.
+        # The node founds a new cluster, as on a first start. The snapshot's membership cannot be kept, because it
+        # ties each member to the data directory that it had before the restore.
         founders = tuple(sorted(peer.id for peer in config.peers))
         point = replace(snapshot.point, membership=Membership(voters=founders, founding=True))
         snapshot = replace(snapshot, point=point)

@@ -21,9 +21,9 @@ def shard_of(topic: bytes, partition: int, shards: int) -> int:
 def preference(shard: int, voters: Iterable[int], controller: int) -> list[int]:
     """Return the voters in their order of preference as the leader of a shard.
 
-    First choices are assigned to the voters round-robin, starting with the controller, whichever node that
-    is. Among shards with the same first choice, the second choice rotates through the other voters, so that
-    a failed node's shards are spread out too.
+    The shards' preferred leaders are assigned round-robin, starting with the current leader of shard 0. Shards with
+    the same preferred leader rotate through the other voters for their second choice. If a node fails, its shards
+    therefore move to different nodes.
 
     Args:
         controller: The voter that leads shard 0.

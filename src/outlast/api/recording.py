@@ -59,15 +59,21 @@ class Recorded:
     document: Mapping[str, JSON]
     checks: tuple[CheckResult, ...]
     fast_forward: bool = False
-    """Whether failure detection was skipped, which makes ``outage_s`` and ``availability`` unrealistically good."""
+    """Whether Outlast skipped the time that the cluster takes to detect a failure.
+
+    If so, ``outage_s`` and ``availability`` are unrealistically good.
+    """
     connect_outage_s: float | None = None
     """The longest period in which new connections could not commit.
 
-    The limit ``outage_s`` also applies to this value.
+    A downtime limit (``outage_s``) applies to this value as well as to the workload's own outage.
     """
 
     def complaints(self, names: tuple[str, ...] = ()) -> list[str]:
-        """Return the checks that did not pass, with their first evidence. ``names`` selects particular checks."""
+        """Return a line for each check that did not pass, with its first piece of evidence.
+
+        If ``names`` is not empty, only the checks with those names are considered.
+        """
         return [
             f"{check.name}: {check.verdict}: {check.summary}"
             + (f" ({check.evidence[0].message})" if check.evidence else "")

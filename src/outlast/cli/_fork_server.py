@@ -83,7 +83,7 @@ def _run_commands(channel: socket.socket, lab: HandedLab) -> int:
         words, copy = json.loads(message)
         KEPT_LAB.set(lab if copy else None)
         START_COPY.set(StartCopy(Path(copy)) if copy else None)
-        # Measure the timeout scaling again, because the machine may have become busier.
+        # Timeouts are stretched on a busy machine. Measure that factor again, because the load may have changed.
         timeout_scaling.factor.cache_clear()
         code = run(["-q", *words, "--json"])
         exit_on_sigterm()  # Reinstall the SIGTERM handler, which the run's event loop has reset.

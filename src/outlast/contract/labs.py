@@ -1,4 +1,4 @@
-"""Labs that the tests of a contract class share."""
+"""Shared labs for contract tests, which are reusable test classes that verify a plugin against Outlast's interfaces."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def lab_up(
         patch.setenv("OUTLAST_STATE", str(state))
         asyncio.run(up())
         yield name
-        patch.setenv("OUTLAST_STATE", str(state))  # a test may have restored an earlier value
+        patch.setenv("OUTLAST_STATE", str(state))  # set it again, because a test's cleanup may have reset it
         residue = asyncio.run(take_down(name)).residue
         assert not residue, f"lab {name} left behind: {', '.join(residue)}"
 
@@ -79,7 +79,9 @@ class SharedLab:
 
 
 class LabContract:
-    """The base class of contracts that need a cluster. The tests of a class share a lab in a temporary directory.
+    """The base class of plugin conformance tests (contracts) that need a cluster.
+
+    The tests of one class share a lab in a temporary directory.
 
     Attributes:
         system: A preset or a cluster file.

@@ -1,4 +1,4 @@
-"""Resolves the names of servers that a worker could identify only by their start time.
+"""Finds the node names of servers that a workload's client process (a worker) knew only by their start time.
 
 If each node has a connection pooler, every server reports the same local address. A worker then records ``@``
 followed by the server's start time, and the process that runs the drill records which node had that start

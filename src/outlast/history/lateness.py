@@ -22,7 +22,8 @@ class Lateness:
             (proc_pressure(5)). Steal time is the time that the hypervisor gave to other machines, averaged
             over the cores (proc_stat(5)).
         lags: Each time that Outlast's event loop woke up late, as (monotonic ns, delay in s).
-        fault_late_s: The longest delay of an injection, excluding those that waited for a target.
+        fault_late_s: The longest time by which a fault was injected later than planned. Faults that had to wait for a
+            target do not count.
         look_s: The longest time that a server took to answer a probe.
     """
 

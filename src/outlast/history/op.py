@@ -21,7 +21,10 @@ NEVER: Final = np.iinfo(np.int64).max
 """The ``complete_ns`` and ``complete_pos`` of an operation that never completed. It stays open forever."""
 
 NOT_OURS: Final = -1
-"""The value in a final read that stands for a row that the workload did not write. It is never displayed."""
+"""The placeholder for a row that the workload did not write, among the values read back at the end of a run.
+
+Reports describe such a row in words instead of showing this number.
+"""
 
 NONE: Final = np.iinfo(np.int64).min
 """The ``key`` or ``value`` of an operation that has none."""
@@ -70,7 +73,7 @@ class Ops:
         timeline, lsn: The timeline and WAL position at which the operation was served, or 0 if unknown.
         payload: Structured values as JSON, or None if no operation has one.
         key_names, process_names: The display names of the keys and processes that are stored as codes.
-        probes: The processes that are Outlast's own probes and not part of the application.
+        probes: The clients that Outlast adds to test individual nodes. They do not stand for the application.
     """
 
     process: I32
@@ -98,7 +101,10 @@ class Ops:
         return len(self.process)
 
     def until(self, position: int) -> Ops:
-        """Return the history as it was known at an event position. Operations that ended later are open. O(n)."""
+        """Return the history as it was known just before the event at ``position``. O(n).
+
+        Operations that had not completed by then become unfinished, with an unknown outcome.
+        """
         n = int(np.searchsorted(self.invoke_pos, position))
         columns = "process f key value invoke_ns complete_ns invoke_pos complete_pos outcome node timeline lsn error"
         begun: dict[str, Any] = {name: getattr(self, name)[:n].copy() for name in columns.split()}
@@ -143,9 +149,9 @@ class Ops:
 def event_positions(invoke_ns: I64, complete_ns: I64) -> tuple[I64, I64]:
     """Return ``invoke_pos`` and ``complete_pos`` for operations whose times are reliable. O(n log n).
 
-    Events are ordered by time. At equal times, an invocation comes before a completion, so operations that
-    only touch count as concurrent, which is the weaker assumption. A completion time of NEVER gets the
-    position NEVER.
+    Events are ordered by time. At equal times, an invocation comes before a completion, so an operation that starts
+    exactly when another ends counts as concurrent with it. That assumes less about their order. A completion time of
+    NEVER gets the position NEVER.
     """
     by_invoke = np.argsort(invoke_ns, kind="stable")
     by_complete = np.argsort(complete_ns, kind="stable")

@@ -68,7 +68,7 @@ def take_census(folder: Path) -> Census:
 
 
 def find_residue(census: Census) -> list[str]:
-    """Return one line for each resource in the census that still exists, or [] if nothing leaked."""
+    """Return one line for each resource of a destroyed lab that still exists, or [] if nothing leaked."""
     left = []
     for pid, ticks in sorted(census.processes):
         try:
@@ -94,7 +94,7 @@ def _held(census: Census) -> set[str]:
     process are ignored:
 
     - Processes that started after the census. If such a process belonged to the lab, it would have an older
-      ancestor in the lab.
+      ancestor in the lab, and that ancestor is checked.
     - Processes that existed at the time of the census but did not belong to the lab. They may belong to
       another lab that is just starting.
     """

@@ -11,7 +11,7 @@ from outlast.history.history import JSON
 
 RAN: Final = "PostgreSQL"
 UPGRADED_FROM: Final = "PostgreSQL before the upgrade"
-"""The keys of the PostgreSQL versions in a run's ``versions``."""
+"""``RAN`` and ``UPGRADED_FROM`` are the keys under which a run's ``versions`` mapping stores PostgreSQL's version."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -95,7 +95,8 @@ class RunSummary:
             covers.
         explanations: An explanation for each distinct cause, starting with the cause of the headline's
             problem. It is empty if every check passed.
-        new_connections: The results of the connection probe. They are judged as part of ``downtime``.
+        new_connections: The results of a client that keeps opening new connections and committing on them.
+            They have no verdict of their own, but count towards the verdict of ``downtime``.
     """
 
     verdict: Verdict
@@ -114,8 +115,8 @@ class RunSummary:
 
 
 def summarize(run: RunReport) -> RunSummary:
-    # In a suite, the run's checks may have been replaced by one check of the expected result. Take the
-    # measurements from the run's original checks.
+    # If a suite's test expects the run to fail, the run's checks may have been replaced by a single check that the
+    # failure occurred. Take the measurements from the run's original checks.
     own = run.expectation.run[1] if run.expectation and run.expectation.run else run.checks
     by_name = {check.name: check for check in own}
     loss = by_name.get("lost_writes") or by_name.get("restorable")
@@ -309,8 +310,8 @@ def _new_connections(run: RunReport) -> Statement:
 def was_detected_before_outage(run: RunReport, start_s: float, detect_s: float | None) -> bool:
     """Return whether clients were still being served while the failure was being detected.
 
-    The phases of such an outage are misleading. They are measured from the start of the outage, so detection
-    appears to have taken no time.
+    Reports omit the breakdown of such an outage into detection, promotion and reconnection. Those phases are
+    measured from the start of the outage, so detection would appear to have taken no time.
     """
     begun = (fault.at_s if fault.start_s is None else fault.start_s for fault in run.faults)
     fault_s = max((at_s for at_s in begun if at_s < start_s + _INSTANT_DETECTION_S), default=start_s)
@@ -378,7 +379,10 @@ def _explanations(run: RunReport, problems: Sequence[CheckResult]) -> tuple[Expl
 
 
 def _once(text: str, printed: list[str], label: str) -> str:
-    """Deduplicate ``text``: replace sentences that are in ``printed`` with a reference, and record the new ones."""
+    """Return ``text`` without the sentences that are already in ``printed``, and add its new sentences to that list.
+
+    If any sentence is dropped, the result ends with a reference such as "See the suggestion above."
+    """
     sentences = dict.fromkeys(re.split(r"(?<=\.) ", text) if text else ())
     new = [sentence for sentence in sentences if sentence.lower() not in printed]
     printed.extend(part.lower() for sentence in new for part in (sentence, sentence.rpartition(": ")[2]))

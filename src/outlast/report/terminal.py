@@ -105,7 +105,7 @@ def print_brief(console: Console, member: MemberReport) -> None:
     if member.verdict is not Verdict.PASS:
         for check in member.checks:
             if check.verdict is not Verdict.PASS:
-                # Print the evidence only for a check written in code, which has no full report to show it.
+                # Print the evidence only for a test that is written in Python. A drill's full report already has it.
                 add_check(out, check, indent=6, evidence=run is None and check.name != DIFFERENCES_CHECK)
                 if run is None and check.cause is not None and check.cause.change is not None:
                     _suggest(out, suggestions_for(check.cause, member.replay))
@@ -170,7 +170,10 @@ def _accepted_note(run: RunReport) -> str:
 
 
 def _results(out: Lines, run: RunReport, summary: RunSummary) -> None:
-    """Add the three main figures, and each other check that did not pass."""
+    """Add data loss, downtime, new connections and split brain, then any notes and the other failed checks.
+
+    Checks with an invalid or unknown verdict are listed with the failed ones.
+    """
     connections = [summary.new_connections] if run.connections or summary.downtime.is_measured else []
     statements = (summary.data_loss, summary.downtime, *connections, summary.split_brain)
     for statement in () if run.check("experiment") and not run.faults else statements:
@@ -191,7 +194,7 @@ def _results(out: Lines, run: RunReport, summary: RunSummary) -> None:
         broken = [piece.message for piece in features.evidence if piece.details[ALREADY_BROKEN]]
         _fields(out, "Already broken", broken)
     for check in summary.other_problems:
-        if check.name == DIFFERENCES_CHECK:  # the differences from the user's files have their own section
+        if check.name == DIFFERENCES_CHECK:  # add_differences() reports this check in its own section
             continue
         text = f"{check.name}: {check.summary}{limit_text(check)}"
         out.field(_PROBLEM_LABELS[check.verdict], text, VERDICT_STYLES[check.verdict])

@@ -26,15 +26,16 @@ from outlast.history.reading import read_recent, recordings
 from outlast.run.load import is_probe_name
 
 _PROGRAM_PAUSE_NS = 3 * OPEN_NS_MIN
-"""The shortest gap between commits that counts as long for a user's program, in nanoseconds.
+"""The shortest gap between the commits of a user's program that ``_Meter.advance`` treats as a possible outage.
 
-It is higher than for other workloads, because a program's commits are seen only a few times a second.
+After such a gap, it also searches the later commits for gaps. The value is higher than for other workloads, because
+a program's commits are observed only a few times a second.
 """
 
 
 @dataclass(slots=True)
 class _Meter:
-    """Tracks the gaps between the acknowledgements of one selection of operations.
+    """Tracks the gaps between acknowledgements, for the operations that one downtime check measures.
 
     Attributes:
         waiting_ns: When the current gap began, or 0 if no client is waiting.
@@ -65,8 +66,8 @@ class _Meter:
                 # precede the first fault, and must not hide later gaps.
                 long_ns = _PROGRAM_PAUSE_NS if self.outage.always_asking else OPEN_NS_MIN
                 self.last_ack_ns = end_ns if end_ns - start_ns >= long_ns else newest_ns
-        # Remember when the gap began, because during a long outage its first failed operations drop out of
-        # the recording's tail.
+        # Remember when the gap began. Only a buffer of the newest operations is read, and during a long outage the
+        # first failed operations drop out of that buffer.
         if not self.waiting_ns and now_ns > self.last_ack_ns:
             start_ns, end_ns = self._longest(history, now_ns)
             self.waiting_ns = start_ns if end_ns > start_ns else 0

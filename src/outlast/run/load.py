@@ -1,4 +1,7 @@
-"""Starts, monitors and stops a run's workers. They run on a lab host, so that a partition can cut them off."""
+"""Starts, monitors and stops a run's workers, which are the processes that run the workloads' clients.
+
+They run on a lab host, so that a partition can cut them off.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,10 @@ USAGE_TIMEOUT_S: Final = 5.0
 
 @runtime_checkable
 class _ProbesConnections(Protocol):
-    """A workload whose worker can run the connection probe. A run has at most one such probe."""
+    """A workload whose worker can also run the connection probe. A run has at most one such probe.
+
+    The probe is an extra client that keeps testing whether a new connection can commit.
+    """
 
     async def _with_connection_probe(
         self, context: LoadContext, spec: WorkloadSpec, writers: Sequence[WorkerConfig]
@@ -100,7 +106,7 @@ class Load:
         Args:
             workloads: The drill's settings for each workload.
             level: The isolation level of operations that are transactions.
-            route: The kind of route for clients that are not pinned to a node.
+            route: How clients find the primary, such as "libpq" or a proxy. Clients pinned to one node ignore it.
 
         Raises:
             ClusterError: A worker got no acknowledgement in time. The message includes the end of its log.
@@ -157,7 +163,10 @@ class Load:
         return acks
 
     def _slack_ns(self, wanted_ns: int) -> int:
-        """Return the extra time to wait after ``wanted_ns``, in ns, because a user's program may pause on its own."""
+        """Return how much longer than the downtime limit to wait for users' programs to do work after ``wanted_ns``.
+
+        The extra time, in ns, allows for pauses that a program makes anyway, such as between scheduled jobs.
+        """
         return max((program.slack_ns(wanted_ns) for program in self._programs.values()), default=0)
 
     async def _drain(self) -> None:
@@ -167,7 +176,10 @@ class Load:
 
     @property
     def probes(self) -> tuple[int, ...]:
-        """The process numbers of the pinned clients. They are Outlast's probes, not part of the application."""
+        """The history's process numbers for the clients that each stay connected to one node.
+
+        Outlast adds these clients to see which nodes accept writes. They do not stand for the application.
+        """
         return tuple(self._probes)
 
     def _following(self) -> list[_Worker]:
@@ -253,7 +265,8 @@ class Load:
         is_plain = workload.worker_module == Workload.worker_module and not any(
             config.argv for config in configs
         )
-        # in an assessment, the next drill may reuse this lab
+        # Preload the worker's modules only if more than one worker may use them. SAVES_CPU is set in an assessment,
+        # whose next drill may reuse this lab and start more workers.
         has_successors = len(configs) > 1 or SAVES_CPU.get()
         if has_successors and is_plain and workload._worker_imports and isinstance(host, NetnsHost):
             await host._preload([workload.worker_module, *workload._worker_imports])
@@ -323,10 +336,11 @@ class Load:
                 )
 
     async def _probes_connected(self) -> None:
-        """Wait briefly until the connection probe, and one pinned client of each workload, have each committed.
+        """Wait briefly for the first commits of Outlast's extra clients.
 
-        A pinned client that can commit is connected to the primary. Its session must be open before the first
-        fault, because the fault may block new connections.
+        One is the client that tests new connections. The others are pinned to one node each, and for each workload
+        one of them must commit, which shows that it is connected to the primary. That session must be open before the
+        first fault, because the fault may block new connections.
         """
         probes = {
             worker.config.name: worker.config.workload for worker in self._workers if _is_probe(worker.config)

@@ -71,14 +71,14 @@ class OwnWatch:
     def _sample(self) -> None:
         now = now_ns()
         wanted_s = self._pressure_s()
-        if wanted_s is None:  # without PSI, count the time with more runnable tasks than cores
+        if wanted_s is None:  # no /proc/pressure: count the time with more runnable tasks than cores
             last_ns = self._samples[-1][0] if self._samples else now
             self._crowded_s += seconds_between(last_ns, now) if self._is_crowded() else 0.0
             wanted_s = self._crowded_s
         self._samples.append((now, wanted_s, self._stolen_s()))
 
     def _pressure_s(self) -> float | None:
-        """Return the total time since boot in which some task waited for a CPU, or None if the kernel lacks PSI."""
+        """Return the total time since boot in which some task waited for a CPU, or None without /proc/pressure."""
         try:
             some = (self._proc / _PRESSURE).read_text().splitlines()[0]
             return int(some.rpartition("total=")[2]) / _US_PER_S

@@ -25,7 +25,7 @@ from outlast.systems.operator_log import Restrictions, restricted
 from outlast.timeout_scaling import scaled
 
 _ENDS_PROCESSES: Final = frozenset({"process_kill", "process_stop"})
-"""One-time faults that can still be permanent, because their process stays down until something starts it."""
+"""Faults that act only once but may have ``heal: never``, because the process stays down until it is restarted."""
 _MAY_END_PROCESSES: Final = frozenset(
     {"crash_loop", "disk_full", "wal_full", "disk_read_only", "oom_kill", "postmaster_oom_kill", "power_loss"}
 )
@@ -59,14 +59,17 @@ def check_permanent(drill: DrillSpec) -> None:
 
 
 def needs_restrictions(drill: DrillSpec) -> str:
-    """Return the drill setting that restricts Outlast's own operator actions, or "" if there is none."""
+    """Return the drill setting that forbids Outlast some repairs, such as restarting a node, or "" if there is none."""
     if any(entry.heal == "never" for entry in drill.timeline):
         return "heal: never"
     return "operator" if turned_off(drill.operator) else ""
 
 
 class PermanentFaults:
-    """Enforces a drill's operator restrictions, and keeps its permanent faults active until the run is over."""
+    """Keeps a drill's permanent faults active until the run is over, and blocks the repairs that the drill forbids.
+
+    These repairs are the actions that Outlast otherwise performs in place of a human operator.
+    """
 
     def __init__(self, cluster: Cluster, drill: DrillSpec, say: Callable[[str], None]) -> None:
         self._cluster = cluster
@@ -77,7 +80,7 @@ class PermanentFaults:
 
     @contextlib.asynccontextmanager
     async def held(self) -> AsyncIterator[None]:
-        """Enforce the restrictions until the block ends, then heal the permanent faults, even after an error."""
+        """Block the forbidden repairs until the ``with`` block ends. Then heal the permanent faults, even on error."""
         if not needs_restrictions(self._drill):
             yield
             return
@@ -100,7 +103,7 @@ class PermanentFaults:
     async def _undo(self, spared: Collection[Path]) -> None:
         """Heal the faults that the run left active.
 
-        ``spared`` lists journal entries from before the run, which stay.
+        ``spared`` holds the journal files of the faults that were active before the run. Those faults are not healed.
         """
         if not self._kept:
             return

@@ -44,7 +44,8 @@ def _check_entry(entry: TimelineEntry, cluster: Cluster, primary: str | None) ->
         and kind.unavailable_reason(cluster) is None
         and any("client" in str(value) for value in (on, *params.values()))
     ):
-        # A running lab has no client host until its workload starts, so check against a stub that has one.
+        # The entry refers to the host that runs the clients, which is created only when the workload starts. So check
+        # the entry against a stand-in for the cluster that already has that host.
         cluster = unstarted(cluster.spec, CLIENT_HOST)
     found = check_injection(adapted(kind, cluster), on, params, cluster, primary=primary)
     if entry.heal != "after_failover":

@@ -1,6 +1,7 @@
-"""Capabilities of clusters on "sealed" hosts, which run the user's own files under a service manager.
+"""Interfaces of clusters on "sealed" hosts: sandboxed lab hosts that run the user's deployment files.
 
-Outlast does not start the programs on such hosts directly, so faults and commands use these methods instead.
+On such a host, a service manager starts the programs, and not Outlast. Faults and commands therefore control the
+programs through these methods.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from typing import Final, Protocol, runtime_checkable
 from outlast.hosts.base import Lab
 
 ENTRY_PORT: Final = "entry point/"
-"""The prefix of the published port names that belong to the entry point, where clients first connect."""
+"""The name prefix of the ports on this machine that forward to the address to which clients first connect."""
 SHUTDOWN_S: Final = 300.0
 """The longest wait for a host's services to stop, in seconds.
 
@@ -22,7 +23,7 @@ It is generous, because each service has its own stop timeout.
 
 @runtime_checkable
 class HasEntryHost(Protocol):
-    """A cluster that can resolve the fault target ``entry-host``."""
+    """A cluster that supports the fault target ``entry-host``: the host to which clients first connect."""
 
     async def entry_host(self) -> str | None:
         """Return the host that holds the address to which clients first connect, or None if no host holds it."""
@@ -53,7 +54,7 @@ class HasSealedHosts(HasEntryHost, Protocol):
         ...
 
     def root_of(self, host: str) -> Path:
-        """Return the root directory of a host's only file system. Do not follow symbolic links below it."""
+        """Return the directory that is the root of a host's file system. Callers must not follow symlinks below it."""
         ...
 
     async def host_pids(self, node: str, pids: Collection[int]) -> list[int]:

@@ -1,4 +1,4 @@
-"""Watches one lab for the page. It polls the roles three times a second, and the statistics once a second.
+"""Watches one lab for the web UI. It polls the roles three times a second, and the statistics once a second.
 
 One connection to each node is kept open. The full cluster view, which includes the cluster manager's state and
 the DCS members, costs more. It is therefore read only every few seconds, and whenever a role changes.
@@ -64,7 +64,8 @@ class LabWatch:
     """Watches one lab, and keeps its latest snapshot, chart points and log entries.
 
     Args:
-        send: Called with one ``history`` message, and then with ``scene``, ``figures`` and ``event`` messages
+        send: Receives the messages for the browser. The first is ``history``, with the recorded chart points and log
+            entries. Then come ``scene`` (a snapshot), ``figures`` (a chart point) and ``event`` (a log entry) messages,
             in chronological order.
     """
 

@@ -14,12 +14,15 @@ class Named(Protocol):
 
 
 def read_function(workload: Workload) -> str:
-    """Return the workload's ``read_function``, which is the function name of its reads, or "" if it has none."""
+    """Return the operation name (``f``) under which the history records the workload's reads, or "" if it has none."""
     return str(getattr(workload, "read_function", ""))
 
 
 def write_function(workload: Named) -> str:
-    """Return the function name of the writes that the final read finds: ``write_function``, or the workload's name."""
+    """Return the operation name (``f``) under which the history records the writes that the final read verifies.
+
+    That is the workload's ``write_function`` if it has one, and otherwise its name.
+    """
     return str(getattr(workload, "write_function", workload.name))
 
 

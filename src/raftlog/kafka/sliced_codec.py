@@ -142,7 +142,9 @@ class SlicedReader:
 
 
 async def packed_in_turns(response: Any, turns: Turns) -> bytes:
-    """Encode a response in time slices. A list of structures may be a generator, which then runs in slices too.
+    """Encode a response, pausing between list elements so that the event loop can do other work.
+
+    A list of structures may be given as a generator, which is then consumed with the same pauses.
 
     Raises ProtocolError if a list exceeds RESPONSE_BYTES_MAX.
     """

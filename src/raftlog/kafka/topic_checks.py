@@ -72,9 +72,9 @@ class TopicRoom:
         return None
 
     def claim(self, name: bytes, count: int) -> AdminError | None:
-        """Claim capacity for a new or existing topic to have ``count`` partitions.
+        """Reserve capacity so that a new or existing topic can have ``count`` partitions in total.
 
-        Return an error if a limit is hit.
+        Return an error instead if that would exceed a limit on topics or partitions.
         """
         self._refresh()
         known = self._machine.topics.get(name)

@@ -45,8 +45,8 @@ class Producers:
         """Return None if the batch should be appended. Otherwise return the offset of its earlier copy, or an error."""
         known = self._last.get(batch.producer)
         if not known:
-            # The producer may have been evicted, so any sequence number is accepted (KIP-360). See
-            # ProduceService.in_sequence() for an exception.
+            # The producer may have been evicted, so any sequence number is accepted (KIP-360). A partition that
+            # is still empty cannot have evicted a producer; ProduceService.in_sequence() handles that case.
             return None
         if batch.epoch < known[-1][0]:
             return Outcome("INVALID_PRODUCER_EPOCH")

@@ -1,4 +1,4 @@
-"""The fix for each cause of a program's failure, in the settings of its driver and pool.
+"""Advice for a user's program that failed in a drill: for each cause, the driver and pool settings that fix it.
 
 tests/drills/test_advice.py pastes each piece of code below into a failing program, which must then pass.
 """
@@ -224,7 +224,10 @@ def advice(rule: str, drivers: Collection[str]) -> str:
 
 
 def _stacks(drivers: Collection[str]) -> list[str]:
-    """Return the names of the drivers, each combined with its ORM or pool, which decides the syntax of its settings."""
+    """Return the names under which ``SETTINGS`` lists these drivers, such as "SQLAlchemy with asyncpg".
+
+    A name includes the ORM or pool, because that determines how the driver's settings are written.
+    """
     stacks = ["Django"] if "django" in drivers else []
     for driver in ("psycopg", "asyncpg"):
         if driver in drivers and "sqlalchemy" in drivers:

@@ -11,7 +11,10 @@ from outlast.history.history import History
 from outlast.units import NS_PER_S
 
 FRESH_NS = 3 * NS_PER_S
-"""A standby is eligible for promotion if it was last observed at most this long before the fault, or later."""
+"""How recently before a fault a standby must have responded to count as a candidate for the promotion that follows.
+
+A standby that responded after the fault began counts too.
+"""
 
 
 @dataclass(frozen=True, slots=True)

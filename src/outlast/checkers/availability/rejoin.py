@@ -17,7 +17,10 @@ from outlast.units import NS_PER_S
 WIRES: Final = "net_"
 """The prefix of the names of network faults."""
 HELD_S: Final = "held_s"
-"""The key in the evidence details for how long another fault kept the node out. Overload cannot explain that time."""
+"""The key in the evidence details for how long an overlapping fault kept the node from rejoining.
+
+If that time alone exceeds the limit, the failure is not blamed on an overloaded machine.
+"""
 HELP_SHOWN: Final = 4
 _REJOIN_ACTIONS: Final = ("start", "rejoin", "attach", "follow_script", "lease")
 

@@ -1,1 +1,1 @@
-"""Finds the cause of a finding that did not pass, by matching the system's rules against the run's logs."""
+"""Finds out why a check did not pass, by matching the run's logs against the tested system's known causes."""

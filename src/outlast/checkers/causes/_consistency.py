@@ -51,7 +51,8 @@ def explained_consistently(
     for place in sorted(range(len(findings)), key=lambda place: not _is_unwanted_failover(findings[place])):
         pieces = _advice_for(explained[place], diagnostician.rules, history)
         if any(map(directions.opposes, pieces)):
-            # Disable ``advise``, or its suggested change to the cluster file would repeat the omitted advice.
+            # Explain the finding again without the contradicting advice. Also turn off the ``advise`` callback,
+            # which would otherwise bring that advice back as a suggested change to the cluster file.
             fitted = replace(
                 diagnostician, rules=list(map(directions.fitted, diagnostician.rules)), advise=None
             )
@@ -66,7 +67,11 @@ def _is_unwanted_failover(finding: Finding) -> bool:
 
 
 def _advice_for(finding: Finding, rules: Sequence[CauseRule], history: History) -> list[RemedyPart]:
-    """Return all pieces of advice from the rules that explain a finding's symptoms. Several rules may share an ID."""
+    """Return the pieces of advice for the cause that was identified for a finding.
+
+    The cause names its rule by ID. Several rules may share that ID, so only those that explain one of the finding's
+    symptoms are used.
+    """
     named = [rule for rule in rules if finding.cause and rule.id == finding.cause.rule]
     if not named:
         return []

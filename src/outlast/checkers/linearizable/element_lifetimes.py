@@ -16,7 +16,9 @@ from outlast.history.op import I64, Mask, Ops
 
 @dataclass(frozen=True, slots=True)
 class Stays:
-    """The lifetime of each element, for all objects whose elements are each inserted once.
+    """The lifetime of each element of a history's queues or stacks (its objects), from insertion to removal.
+
+    Only objects whose elements are each inserted once are covered.
 
     Attributes:
         into: For each element, the row in ``ops`` of the operation that inserted the element.
@@ -28,8 +30,8 @@ class Stays:
         empties: The rows of the operations that returned "empty".
         crashed: The rows of the removals with an unknown outcome (*crashed*), each of which may have removed any
             one element.
-        undecided: For each object, whether it is left to the search, for example because an element was
-            inserted twice.
+        undecided: For each object, whether it needs the general linearizability search instead, because an element
+            was inserted twice or nil was inserted.
     """
 
     ops: Intervals
@@ -62,7 +64,8 @@ class Stays:
             return wrong
         puts_kept = puts & (all_ops.acked | np.isin(cell, cell[taken]))
         undecided = np.zeros(len(all_ops.first), dtype=np.bool_)
-        # If nil was inserted, leave the object to the search: removing nil looks the same as finding the object empty.
+        # Leave a queue or stack to the general linearizability search if nil was inserted into it, because removing
+        # nil looks the same as finding it empty.
         undecided[all_ops.key[puts & (all_ops.value <= NIL)]] = True
         undecided[all_ops.key[twice(cell, puts_kept)]] = True
         here = ~undecided[all_ops.key]
@@ -102,7 +105,7 @@ class Stays:
     def decision(
         self, test: str, ops: Ops, violation: Violation | None
     ) -> tuple[str, Mask, Violation | None]:
-        """Return the fields of the test's ``Decision``."""
+        """Return a ``Decision``'s fields: ``test``, a mask of the operations proved linearizable, and ``violation``."""
         mask = np.zeros(len(ops), dtype=np.bool_)
         if violation is None:
             mask[self.ops.op[~self.undecided[self.ops.key]]] = True

@@ -1,6 +1,7 @@
 """Checks list-append and rw-register histories against a consistency level.
 
-Each checker first finds the anomalies that need no graph, and then searches the dependency graph for cycles.
+Each checker first finds the anomalies that show directly in the reads, such as a read of an aborted write.
+It then searches the graph of dependencies between transactions for cycles.
 If that finds no violation, some levels also need a visibility check (visibility.py) or a search for a valid
 version order (version_order_check.py).
 """
@@ -70,15 +71,16 @@ _UNREAD_MATTER = ("cursor-stability", *(level for level in LEVELS if level.endsw
 
 
 _NIL_SOURCES_MAX = 256
-"""The limit on the combinations of writers that are tried for all reads of nil. Above it, those reads are ignored.
+"""The maximum number of ways to match the reads of nil to writes that the register checker tries.
 
-If nil was also written explicitly, a read of nil may have seen the initial value or any of those writes.
+If transactions write nil explicitly, a read of nil may have seen the initial value or any of those writes. The
+checker tries every combination over all such reads. If there are more combinations than this, it ignores those reads.
 """
 
 
 @dataclass(frozen=True, slots=True)
 class ListAppend:
-    """Checks transactions that append to lists and read them. ``consistency`` is a key of ``PROSCRIBED``."""
+    """Checks transactions that append to lists and read them. ``consistency`` names the level to check against."""
 
     consistency: str = "strict-serializable"
 
@@ -137,8 +139,8 @@ class RwRegister:
     """Checks transactions that write and read registers. Each value must be written at most once per key.
 
     Attributes:
-        consistency: A key of ``PROSCRIBED``.
-        initial: The frozen value that registers hold before their first write, or None for nil.
+        consistency: The consistency level to check against, as a key of ``PROSCRIBED``.
+        initial: The value that registers hold before their first write, in hashable form, or None for nil.
     """
 
     consistency: str = "strict-serializable"
@@ -167,7 +169,11 @@ class RwRegister:
 
     @pause_gc()
     def judge_at(self, levels: Sequence[str], txns: Txns, deadline: int) -> list[Finding]:
-        """Return one finding for each level. Levels that infer the same version order share one search for cycles."""
+        """Return one finding for each consistency level.
+
+        The order of a key's writes is inferred by rules that depend on the level. Levels with the same rules share
+        one search for cycles.
+        """
         known = RegisterHistory.of(txns)
         if known.duplicate is not None:
             return [_twice(self.name, txns, *known.duplicate)] * len(levels)
@@ -194,7 +200,8 @@ def _order_registers(finding: Finding, known: RegisterHistory, level: str, deadl
     if too_many:
         sources = []  # Ignore the reads of nil. A violation that is found without them is still real.
     judged = finding
-    # Try each combination of writers for the reads of nil. One combination without a violation is enough.
+    # A read of nil may have seen the initial value or any explicit write of nil. Try each way to match those reads
+    # to writes. The history is in violation only if every matching is.
     for nil_from in product(*sources):
         order = OpenOrder.of_registers(known, nil_from)
         if level in BY_SIGHT:
@@ -227,7 +234,7 @@ def _twice(name: str, txns: Txns, mop: int, txn: int) -> Finding:
 
 @dataclass(frozen=True, slots=True)
 class _Found:
-    """The anomalies of a history, regardless of the level.
+    """All anomalies that were found in a history, whether or not the consistency level forbids them.
 
     Attributes:
         unfinished: Why the search for cycles ended early, or None if it finished.

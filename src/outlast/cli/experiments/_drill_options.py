@@ -1,4 +1,4 @@
-"""The options of ``outlast drill``, and how they apply to the alerts drill and to files in other formats."""
+"""The options of ``outlast drill``, and how they apply to the ``alerts`` drill and to test files such as ``.pgaf``."""
 
 from __future__ import annotations
 

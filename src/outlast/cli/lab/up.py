@@ -136,7 +136,7 @@ async def _up_all(
     try:
         for spec in specs:
             made.append(await _up(spec, name, extras, env_file))
-    except BaseException:  # start either all of a file's clusters or none
+    except BaseException:  # remove the labs that did start, so that either all clusters run or none
         for brought_up, _view in reversed(made):
             await asyncio.shield(take_down(brought_up.cluster.lab.name))
         raise

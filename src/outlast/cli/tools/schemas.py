@@ -1,6 +1,6 @@
 """JSON schemas of cluster and drill files.
 
-Editors use them to show mistakes, and to complete keys and the names of faults, workloads and checks. A schema
+Text editors use them to show mistakes, and to complete keys and the names of faults, workloads and checks. A schema
 lists only the valid keys and values. ``outlast validate`` checks whether they make sense together.
 """
 

@@ -1,4 +1,4 @@
-"""The state of each failure while an assessment runs."""
+"""The rows of an assessment's live progress table, which shows the state of the drill for each tested failure."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class TrialStatus:
 
     Attributes:
         text: The state as it is shown to the user.
-        left_s: The estimated remaining time, or None if the trial is not running.
+        left_s: The estimated remaining time, or None if this row's drill is not running.
     """
 
     label: str
@@ -33,14 +33,17 @@ class TrialStatus:
 
 
 def label_of(trial: Trial) -> str:
-    """Return a label that names a trial's failure and, if there is one, the fix that the trial tests."""
+    """Return the label of a trial (one drill on one configuration): the failure, and any fix that it tests."""
     return trial.experiment.title + (f", with {settings_text(trial.settings)}" if trial.settings else "")
 
 
 def statuses(
     cases: Sequence[FailureCase], estimates: Estimates, labs: Executor | None
 ) -> Iterator[TrialStatus]:
-    """Yield a row for each standard failure, with and without the fix, and for each started simulation drill."""
+    """Yield a row for each failure on the user's configuration, then for each that is retested with the latest fix.
+
+    A drill that the simulation proposed gets no row while it is still queued.
+    """
     fixed = [case for last in rounds_of(cases)[-1:] for case in last.cases.values()]
     for case in (*cases, *fixed):
         trial = case.first

@@ -1,4 +1,7 @@
-"""The events of a real run that explain a finding: faults, changes of role, decisive log lines and operator actions."""
+"""Lists the events of a run that explain an assessment's finding.
+
+These are faults, changes of role, the damage done, the log lines that show the cause, and operator actions.
+"""
 
 from __future__ import annotations
 

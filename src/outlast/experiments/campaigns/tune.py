@@ -32,9 +32,16 @@ UNNOTICED_S: Final = 1.5
 Writes do not go through the DCS, so a longer gap means that the primary stepped down.
 """
 SILENCES: Final = ("stall", "partition")
-"""The disturbances that make the primary completely unresponsive. The bounds in ``Knob.rule_s`` apply to these."""
+"""The disturbances that make the primary completely unresponsive.
+
+For these, the manager's documentation predicts how long they may last without a failover (``Knob.rule_s``).
+"""
 REACH: Final = 4
-"""The search for the tolerated amount stops at this multiple of the largest requested or expected amount."""
+"""Bounds the search for the largest tolerated disturbance.
+
+The search goes up to this multiple of the amount that the user wants tolerated, or of the amount that the manager's
+timeouts predict if that is larger.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,8 +89,8 @@ class Tolerance:
 
     Attributes:
         forgives: For each kind of disturbance, such as "stall", how much the cluster tolerated without a failover.
-        rule_s: The stall lengths that the manager's documentation says are tolerated always, and at most. See
-            ``Knob.rule_s``.
+        rule_s: Two bounds from the manager's documentation. A stall of the primary up to the first never causes a
+            failover, and a stall longer than the second always does.
         outage_s: The downtime after the primary lost power, or None if there was no failover or writes did not
             resume.
         runs: The number of runs that the measurements took.
@@ -96,9 +103,11 @@ class Tolerance:
     runs: int
 
     def reliably(self, name: str) -> float:
-        """Return the amount of a disturbance that is tolerated wherever in the manager's loop it begins.
+        """Return the amount of a disturbance that is tolerated even with unlucky timing.
 
-        A single run may overestimate it by as much as the difference between the two bounds in ``rule_s``.
+        Whether a stall or partition causes a failover depends on when it begins within the manager's polling loop. The
+        measured amount may therefore be too high by up to the difference between the two bounds in ``rule_s``. It is
+        reduced by that difference, but not below the first bound.
         """
         forgiven, (surely_s, at_most_s) = self.forgives[name].forgiven, self.rule_s
         return (
@@ -209,8 +218,8 @@ class Tuner:
         """Run one fault. Return the number of leader changes, and the downtime or None if it did not end.
 
         Args:
-            changes: The expected number of leader changes. A run that misses it because the machine is
-                overloaded is retried.
+            changes: The expected number of leader changes. If the number differs and the machine was overloaded, the
+                run is retried.
         """
         duration_s = FAULT_AT_S + after_s
         drill = DrillSpec(

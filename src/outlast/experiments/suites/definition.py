@@ -25,12 +25,15 @@ from outlast.registry import Registry
 from outlast.systems.base import CAPABILITIES, Cluster
 
 SUITES: Final[Registry[object]] = Registry("suites")
-"""The path of each suite's file, or a module that has the file's keys in capitals: ``TITLE``, ``CHECKS``, …"""
+"""Maps each suite's name to its definition.
+
+That is the path of a YAML file, or a module with the same keys as upper-case constants: ``TITLE``, ``CHECKS``, …
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Stage:
-    """The argument of a ``SuiteCheck``: a healthy cluster, the suite's seed, and a function that reports progress."""
+    """What a suite's Python test receives: a healthy cluster, the suite's seed, and a progress callback."""
 
     cluster: Cluster
     seed: int
@@ -62,14 +65,15 @@ class SuiteCheck:
 
 @dataclass(frozen=True, slots=True)
 class Suite:
-    """Drills, checks and cases that belong together.
+    """A named group of tests: drills, tests in Python (``checks``), and drills with their own settings (``cases``).
 
     Attributes:
-        system: The preset to run on, or None to use the one that each drill names.
+        system: The cluster preset to run on, or None to use the preset that each drill names.
         settings: Cluster settings as ``key=value`` strings. The user's settings override them.
         watched: Whether the suite's clusters have monitoring.
         own_systems: Whether each drill applies only to the system that it names, and is skipped on any other.
-        targets_dcs: On a cluster with a separate DCS, such as Patroni's etcd, the tests run on that DCS.
+        targets_dcs: Whether to test the cluster's separate DCS, such as Patroni's etcd, instead of the database. It has
+            no effect on a cluster without a separate DCS.
     """
 
     name: str

@@ -31,7 +31,7 @@ class NetSlowClose(LinkFault):
         return Conditions(delay_ms=float(str(params["delay_ms"])))
 
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
-        """Connect from the link's destination to its source, and check that the source's close arrives late."""
+        """Check that a FIN is delayed on the link. The link's destination connects, and its source then closes."""
         asked_ms = rule.conditions.delay_ms
         conversation = await cluster.lab.net.converse(
             link.destination, link.source, patience_ms=2 * asked_ms + 500, port=link.port

@@ -1,6 +1,6 @@
-"""Runs probes between two hosts, using sockets opened in their network namespaces.
+"""Measures the network between lab hosts by sending test traffic from sockets in their network namespaces.
 
-Each probe runs in a forked child of the lab's network helper process.
+Each measurement (a probe) runs in a forked child of the helper process that manages the lab's network.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ class Ends:
 
 
 def measure(message: messages.Message, ends: Sequence[Ends]) -> messages.Message:
-    """Run the probe that a message requests, on all links.
+    """Run the network measurement that a message requests, on each link in ``ends``.
 
     The reply's ``found`` list has one result for each link. If a link could not be measured, for example
     because a host is off, its result contains an ``error``. Raises ValueError if the request is invalid.

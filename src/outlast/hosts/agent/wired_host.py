@@ -1,4 +1,7 @@
-"""The network helper process's handle on a host, used to check if it is on and to enter its network namespace."""
+"""A handle on a lab host, for the helper process that manages the lab's network.
+
+The helper uses it to check whether the host is on, and to enter the host's network namespace.
+"""
 
 from __future__ import annotations
 
@@ -21,8 +24,8 @@ class WiredHost:
     """A host that has been connected to the lab's network.
 
     Attributes:
-        life: A counter that increases whenever any host is connected. It distinguishes one boot of a host
-            from the next.
+        life: A serial number that distinguishes one boot of a host from the next. It comes from a lab-wide counter
+            that increases whenever a host is connected to the network.
         process: A pidfd of the host's init. Unlike a namespace descriptor, it does not keep the namespace
             alive.
         port: The name of the host's port on the bridge.

@@ -1,4 +1,4 @@
-"""The files in a lab's directory through which Outlast configures the launcher and finds the lab's init."""
+"""Two files in a lab's directory: the settings of the program that launches the lab, and the pid of the lab's init."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ PID_NAME: Final = "init.json"
 
 @dataclass(frozen=True, slots=True)
 class LaunchPlan:
-    """The launcher's configuration.
+    """The configuration of the launcher, the program that creates a lab's namespaces and starts its init process.
 
-    The launcher's stdin is the lab's lifeline: the lab stops when the other end of that pipe is closed,
-    unless the lab has been released.
+    The launcher's stdin is a pipe from the Outlast process. The lab stops when Outlast's end is closed, unless
+    ``release`` was called to let the lab outlive that process.
 
     Attributes:
         name: The lab's name.

@@ -30,7 +30,7 @@ _TAKE: Final = "take"
 
 @dataclass(frozen=True, slots=True)
 class _Take:
-    """One ``take`` operation, which read the offsets [start, after) of a partition."""
+    """One ``take``: an operation in which a consumer reads and commits the offsets [start, after) of a partition."""
 
     op: int
     process: int

@@ -87,7 +87,7 @@ class DatabasePods(Protocol):
         ...
 
     async def relay_plan(self) -> RelayPlan:
-        """Return the plan with which the relay was started."""
+        """Return the settings of Outlast's relay pod. Ephemeral containers use the same image and Python."""
         ...
 
 
@@ -119,13 +119,14 @@ class EphemeralAgents:
 
     Attributes:
         refusals: Why Kubernetes rejects each kind of container. ``survey`` fills it in.
-        held: The active faults, by the keys of their actions.
+        held: The active faults, each under the ``key`` of the ``MachineAction`` that injected it.
         on_nodes: The agents that run in a Kubernetes node's network namespace, by the name of that node.
         peers: The addresses that partitions block, or None until the first partition looks them up.
         knows_api_service: Whether ``peers`` includes the API server's Service, whose address is read from
             inside a container.
         knows_streaming: Whether Outlast has confirmed that the standbys stream from the pods' own addresses.
-        policies: The state of NetworkPolicy partitions, which are used if the container is rejected.
+        policies: The state of partitions made with a NetworkPolicy. That is the fallback if Kubernetes rejects the
+            ephemeral container for network faults.
         clean_up: Additional cleanup that ``close`` runs.
     """
 
@@ -277,7 +278,7 @@ def container_document(
         "workingDir": "/",
         "command": [*program, str(IDLE_S), use.journal_folder, str(use)],
         "securityContext": {
-            "runAsUser": 0,  # any other user loses the capabilities
+            "runAsUser": 0,  # a non-root user would not get the added capabilities
             "runAsNonRoot": False,
             "allowPrivilegeEscalation": False,
             "capabilities": {"drop": ["ALL"], "add": use.capabilities},

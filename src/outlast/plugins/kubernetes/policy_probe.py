@@ -66,7 +66,8 @@ class PolicyState:
 
     Attributes:
         problem: Why policies cannot be used, once that is known.
-        witness: A pod, with its agent, that every policy blocks in the same way as the target's peers.
+        witness: A test pod and the agent in it. Every policy blocks this pod as it blocks the other database pods, so
+            Outlast verifies a partition by trying to connect from this pod.
         in_force: The exit stack that removes each active policy, by the policy's name.
     """
 
@@ -101,7 +102,8 @@ async def applied(kubectl: Kubectl, policy: Mapping[str, Any], owner: Pod) -> As
     """Apply a policy for the duration of a with block.
 
     Args:
-        owner: A pod that has a deadline or a janitor. Deleting it also deletes the policy.
+        owner: The pod that owns the policy, so that Kubernetes deletes the policy with it. This must be a temporary pod
+            that ends or is deleted even if Outlast crashes.
     """
     name = policy["metadata"]["name"]
     reference = {"apiVersion": "v1", "kind": "Pod", "name": owner.name, "uid": owner.uid}

@@ -166,7 +166,7 @@ class AlertmanagerService(_HttpService):
 
 
 class GrafanaService(_HttpService):
-    """The dashboards: Grafana where it is installed, and otherwise the built-in page."""
+    """The dashboards. Grafana serves them if it is installed, and otherwise Outlast's own page does."""
 
     kind = "grafana"
     ports: Mapping[str, int] = {"": grafana.PORT}
@@ -176,7 +176,7 @@ class GrafanaService(_HttpService):
     builds = (grafana.PROGRAM,)
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Return why the Grafana that ``bin`` selects would not run or would have no data, or None."""
+        """Return why the user's own Grafana build (``bin.grafana``) would not run or would have no data, or None."""
         if self.kind not in spec.bin:
             return None
         try:
@@ -187,7 +187,7 @@ class GrafanaService(_HttpService):
         return f"cannot use bin.{self.kind}: {reason}" if reason else None
 
     async def launch(self, cluster: Cluster, host: Host, running: set[str]) -> None:
-        """Start Grafana or the built-in page."""
+        """Start Grafana, or Outlast's own dashboard page in its place."""
         if self.kind not in running:
             service = next(service for service in cluster.spec.services if service.name == host.name)
             await dashboard_service.start(cluster, host, partial(self._trouble, cluster, service))

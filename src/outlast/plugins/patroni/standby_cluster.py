@@ -23,13 +23,23 @@ from outlast.systems.wait import wait_for
 from outlast.units import parse_lsn
 
 RECORD: Final = "active-site"
-"""A file in the lab directory that holds the writable site's scope. The first site promotion creates it."""
+"""A file in the lab directory that holds the Patroni scope (cluster name) of the site that takes writes.
+
+A site is the primary cluster or the standby cluster. The file is created when a site is first promoted.
+"""
 FENCED: Final = "fenced-site"
-"""A marker file in the lab directory. It exists until the old site is reconfigured as a standby cluster."""
+"""A marker file in the lab directory that keeps the nodes of the former primary cluster from starting.
+
+It is created when the standby cluster is promoted, and removed once the former primary cluster has been
+reconfigured as a standby cluster.
+"""
 
 
 class TwoSiteCluster(PatroniCluster):
-    """A cluster with two sites. A switchover or failover to a node of the other site promotes that site."""
+    """A primary cluster and its standby cluster, each of which is called a site.
+
+    A switchover or failover to a node of the standby cluster promotes that whole site.
+    """
 
     @property
     def site(self) -> Site:
@@ -63,8 +73,9 @@ class TwoSiteCluster(PatroniCluster):
     async def start_node(self, node: str) -> None:
         """Start a node or etcd member.
 
-        The nodes of a fenced site start together, once its etcd has a quorum and the site has been
-        reconfigured as a standby cluster.
+        After a failover or switchover between the sites, the former primary site is fenced: its nodes stay stopped.
+        Once a majority of its etcd hosts are on, this call reconfigures that site as a standby cluster and starts its
+        nodes together. A drill that turns off the operator action ``rejoin`` bypasses the fence.
         """
         site, hosts = site_of(self.spec, node), self.lab.hosts
         is_fenced = site != self.site and (self.lab.folder / FENCED).exists()

@@ -1,7 +1,8 @@
-"""The agent that runs next to each Pgpool-II instance if the cluster uses a watchdog or a lease.
+"""Outlast's agent next to each Pgpool-II instance (balancer), for clusters with a watchdog or ``primary_lease``.
 
-It maintains this balancer's copy of the leadership record, and renews the primary's lease (see ``lease.py``).
-It also moves the virtual IP for the watchdog, because Pgpool-II lacks the privilege to do that and a lab has
+It maintains this balancer's copy of the leadership record, which names the current primary. It also renews the
+primary's lease, a time-limited permission to run that Outlast adds to fence an isolated primary (see ``lease.py``).
+Finally, it moves the virtual IP for the watchdog, because Pgpool-II lacks the privilege to do that and a lab has
 no sudo.
 """
 
@@ -23,7 +24,7 @@ CATCH_UP_S: Final = 1.0
 
 
 def exchange(folder: Path, peers: Sequence[str]) -> list[str]:
-    """Exchange leadership records with the peers, so that each side keeps the newer one.
+    """Exchange the record of which node is the primary with the other balancers. Each side keeps the newer record.
 
     Return the addresses of the peers that responded.
     """
@@ -56,7 +57,7 @@ async def obey(folder: Path, order: Mapping[str, Any]) -> Mapping[str, object]:
 
 
 async def _catch_up(folder: Path) -> None:
-    """Exchange records with the peers periodically, to learn of failovers that this balancer missed."""
+    """Periodically ask the other balancers which node is the primary, to learn of failovers that this one missed."""
     while peers := agent_protocol.read_config(folder)["peers"]:
         await asyncio.to_thread(exchange, folder, peers)
         await asyncio.sleep(CATCH_UP_S)

@@ -40,7 +40,10 @@ class BalancerLook:
 
 
 def entrance(spec: ClusterSpec) -> str:
-    """Return the name of the published port that clients use: the virtual IP's, or the only balancer's."""
+    """Return the name of the published port through which clients connect.
+
+    The port leads to the virtual IP if the cluster has one, and otherwise to the first Pgpool-II instance.
+    """
     first = settings.balancers(spec)[0].name
     return f"{first}/virtual" if spec.virtual_address() else first
 

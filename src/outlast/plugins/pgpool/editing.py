@@ -12,7 +12,7 @@ from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange
 
 
 def _activation(change: SettingsChange) -> str:
-    """Return the step that applies the settings: a reload if that is enough, because it keeps the sessions."""
+    """Return the instruction that activates the change: a reload if that suffices, because a restart drops clients."""
     names = change.named("pgpool").keys() - {LEASE}
     if all(name.startswith(("health_check_", "sr_check_", "auto_failback")) for name in names):
         return untested("On every instance, run: pgpool reload")
@@ -27,7 +27,11 @@ class PgpoolEditor(ConfigEditor):
     formats = ("pgpool",)
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Yield the edited pgpool.conf files, unless the change includes the lease."""
+        """Yield the edited pgpool.conf files.
+
+        Yield nothing if the change includes ``primary_lease``. That is Outlast's own setting for fencing an isolated
+        primary, and pgpool.conf has no equivalent.
+        """
         origins = {str(path[-1]): at for path, at in change.origins.items() if path[0] == "pgpool"}
         if LEASE not in change.named("pgpool"):
             yield with_assignments(sources, change.named("pgpool"), origins, "pgpool")
@@ -37,7 +41,11 @@ class PgpoolEditor(ConfigEditor):
         return ["Make this change on every Pgpool-II instance.", _activation(change)]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
-        """Return instructions for applying the change by hand. Pgpool-II has no lease, so that needs an agent."""
+        """Return instructions for applying the change by hand.
+
+        Outlast's own setting ``primary_lease`` stops a primary that has lost contact with Pgpool-II. Pgpool-II has no
+        such feature, so the user is told to run an agent that does this.
+        """
         settings = change.named("pgpool")
         lease_s = settings.pop(LEASE, None)
         lines = ", ".join(f"{name} = {conf_value(value)}" for name, value in settings.items())

@@ -1,4 +1,7 @@
-"""The interface for a PostgreSQL cluster manager. ``sdk.pyi`` lists its names, which are imported on first use."""
+"""The public API for writing a plugin for a PostgreSQL cluster manager.
+
+``sdk.pyi`` lists the exported names. Each is imported on first use.
+"""
 
 from outlast._stubs import stub_exports
 

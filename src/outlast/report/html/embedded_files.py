@@ -57,9 +57,9 @@ def embed(ident: str, file_name: str, about: str, content: bytes) -> EmbeddedFil
 def ops_file(history: History, times: OpTimes, moments_s: list[float]) -> EmbeddedFile:
     """Return the operations as a CSV file. O(n).
 
-    If there are more than ``OPS_MAX`` operations, they are selected in this order of priority: lost
-    operations and those with an unknown outcome, operations near ``moments_s``, failed operations, and the
-    rest. The first group that does not fit is sampled evenly.
+    If there are more than ``OPS_MAX`` operations, they are selected in this order of priority: those that were
+    lost, were committed only locally or have an unknown outcome; those near ``moments_s``; those that failed; and
+    the rest. The first group that does not fit is sampled evenly.
 
     Args:
         moments_s: The times of notable events. Only the first 50 are used.

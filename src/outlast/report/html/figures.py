@@ -191,7 +191,7 @@ def _parts(gap: Gap, widest_s: float) -> tuple[OutagePart, ...]:
 
 
 def outage_splits(history: History, gaps: Mapping[str, Gap], run: RunReport) -> list[OutageSplit]:
-    """Return each workload's outage, together with the downtime that the manager's outage model predicts."""
+    """Return each workload's outage, together with the downtime predicted from the cluster manager's timeouts."""
     model_s = None if run.fast_forward else run.model.outage_s
     check = run.check("outage")
     limit = None if check is None else check.limit

@@ -34,12 +34,12 @@ def write_page(path: Path, runs: Sequence[StoredRun]) -> None:
 
 
 def write_history_page(path: Path, name: str, checked: Checked) -> None:
-    """Write the page of a checked history from the file ``name``. Raises the same errors as ``write_page``."""
+    """Write the page for a checked history that was read from the file ``name``. Raises ConfigError on failure."""
     write_html(path, history_page(name, checked))
 
 
 def write_matrix_page(path: Path, matrix: MatrixReport, runs: Sequence[StoredRun]) -> None:
-    """Write the page of a matrix. Raises the same errors as ``write_page``.
+    """Write the page of ``outlast matrix``, which compares systems and profiles. Raises ConfigError on failure.
 
     Args:
         runs: The matrix's runs that are still stored.
@@ -48,7 +48,7 @@ def write_matrix_page(path: Path, matrix: MatrixReport, runs: Sequence[StoredRun
 
 
 def write_campaign_page(path: Path, campaign: CampaignReport, *, live: bool = False) -> None:
-    """Write the page of a campaign. A ``live`` page reloads itself. Raises the same errors as ``write_page``."""
+    """Write the page of a campaign (a series of runs). A ``live`` page reloads itself. Raises ConfigError."""
     write_html(path, campaign_page(campaign, live=live))
 
 

@@ -37,7 +37,9 @@ _PASSWD: Final = f"root:x:0:0::/root:/bin/sh\ndocker:x:{POSTGRES_UID}:{POSTGRES_
 
 
 class PgafImage:
-    """The programs that run one ``.pgaf`` file. The cluster spec's ``bin`` and ``version`` settings select them.
+    """The pg_autoctl and PostgreSQL builds with which one ``.pgaf`` test file runs, and the files for its hosts.
+
+    The cluster spec's ``bin`` and ``version`` settings select the builds.
 
     Attributes:
         program: The pg_autoctl under test.
@@ -73,7 +75,7 @@ class PgafImage:
             self._authority = Authority(())
 
     def pgdata(self, member: PgafMember) -> str:
-        """Return a member's data directory, as the specification refers to it."""
+        """Return the path of a member's data directory as the commands in the ``.pgaf`` file see it."""
         cluster = member.options.get("debian-cluster")
         return f"{_DEBIAN_DATA}/{self.postgres.major}/{cluster}" if cluster else PGDATA
 

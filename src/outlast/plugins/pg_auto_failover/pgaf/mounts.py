@@ -19,7 +19,7 @@ The mount is needed because tablespaces need the same path on every host, and Un
 def main() -> None:
     """Bind-mount the host's files in its mount namespace. The working directory must be the host's directory.
 
-    Each command-line argument is an additional path, over which the same path under ``ROOT`` is mounted.
+    /etc/hosts, /etc/passwd and each path on the command line are replaced with the host's own copy under ``ROOT``.
     """
     for folder in (ROOT, "/run/postgresql"):
         Path(folder).mkdir(exist_ok=True)

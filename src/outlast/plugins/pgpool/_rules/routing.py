@@ -1,4 +1,4 @@
-"""Rules for Pgpool-II's keys, its listener and its list of servers."""
+"""Review rules for pgpool.conf: misspelt settings, the listen address, the backends and how queries are routed."""
 
 from __future__ import annotations
 
@@ -83,8 +83,9 @@ def check_backends_differ(deployment: Deployment) -> Iterator[Problem]:
 def check_backend_hosts(deployment: Deployment) -> Iterator[Problem]:
     """Report a ``backend_port`` without a matching ``backend_hostname``.
 
-    The user may mean the local socket. The finding is therefore uncertain unless another backend has two
-    different hosts, which suggests a mistyped backend number.
+    Without a host name, Pgpool-II uses the local Unix socket, which the user may intend. The finding is therefore
+    uncertain, unless the file sets another ``backend_hostname`` twice, to different hosts. That suggests a mistyped
+    backend number.
     """
     for service, pgpool in zip(deployment.configured("pgpool"), deployment.pgpools, strict=True):
         for number, port in pgpool.numbered("backend_port").items():
@@ -131,7 +132,10 @@ def _rival_hosts(lines: Sequence[FileSetting], file: str) -> list[FileSetting]:
     ),
 )
 def check_all_backends(deployment: Deployment) -> Iterator[Problem]:
-    """Report fewer backends than there are nodes. repmgr witnesses and priority 0 nodes do not count."""
+    """Report a pgpool.conf that lists fewer backends than the cluster has nodes that can become the primary.
+
+    repmgr witnesses and repmgr nodes with priority 0 are never promoted, so they need not be listed.
+    """
     never_primary = sum(node.is_witness or node.number("priority") <= 0 for node in deployment.repmgr_nodes)
     for pgpool in deployment.pgpools:
         if len(pgpool.backends) < deployment.node_count - never_primary and not pgpool.follows_endpoint:
@@ -206,7 +210,7 @@ def check_mode(deployment: Deployment) -> Iterator[Problem]:
 def check_load_balancing(deployment: Deployment) -> Iterator[Problem]:
     """Report load balancing that can serve stale reads, unless commits use ``remote_apply``.
 
-    At least two backends must have a weight, because a backend with weight 0 gets no balanced reads.
+    It is reported only if at least two backends have a weight above 0, because only those get balanced reads.
     """
     for server in deployment.parameter_sets:
         if server.is_synchronous and server.choice("synchronous_commit") == "remote_apply":

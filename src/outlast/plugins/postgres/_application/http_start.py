@@ -35,9 +35,9 @@ class Unready(NamedTuple):
 
 
 def check_ports_free(requests: Sequence[Request]) -> None:
-    """Raise ConfigError if another service already listens on a request's port.
+    """Raise ConfigError if another service already listens on a port that the HTTP requests will be sent to.
 
-    This matters on an attached cluster, where localhost is the user's own machine.
+    With an attached cluster, the requests go to the user's own machine, where unrelated services may be running.
     """
     for host, port in {request.address for request in requests}:
         if is_listening((host, port)):
@@ -49,7 +49,10 @@ def check_ports_free(requests: Sequence[Request]) -> None:
 
 
 def unready(ops: Ops, workload: str, requests: Sequence[Request]) -> Unready | None:
-    """Return why a URL is not ready yet, or None if all URLs succeed steadily. A final rejection takes priority."""
+    """Return why a URL is not ready yet, or None if all URLs succeed steadily.
+
+    If several URLs are not ready, prefer a reason that waiting will not fix.
+    """
     problems = [_unready(ops, workload, key, label) for key, label in enumerate(labels(requests))]
     return max(filter(None, problems), key=lambda problem: problem.is_final, default=None)
 
@@ -63,8 +66,8 @@ def _unready(ops: Ops, workload: str, key: int, label: str) -> Unready | None:
         if streak[-1] == answered[-1] and (len(streak) >= _START_STREAK or is_steady(ops, streak)):
             return None
     counts = RequestCounts.of(label, ops, sent)
-    # Judge only the recent responses: a request that creates something may succeed once, and be rejected from then
-    # on.
+    # Look for rejections only in the recent responses. A request that creates something may succeed once, and be
+    # rejected from then on.
     recent = answered[ops.invoke_ns[answered] >= ops.invoke_ns[answered].max(initial=0) - _REJECTED_NS]
     recent = answered[-max(len(recent), STREAK_MIN) :]
     errors = [ops.error_text(index) or "" for index in recent.tolist()]

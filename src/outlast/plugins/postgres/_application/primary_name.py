@@ -1,4 +1,7 @@
-"""Keeps the name of the primary up to date in the program's /etc/hosts, which the connection probe shares."""
+"""Keeps the primary's host name pointing at the current primary, in the /etc/hosts of the user's program.
+
+The connection probe, a client that keeps testing whether new connections can commit, uses the same file.
+"""
 
 from __future__ import annotations
 
@@ -20,10 +23,10 @@ _RETURN_TIMEOUT_S: Final = 20.0
 
 
 class PrimaryName:
-    """The host name of the primary in the program's /etc/hosts.
+    """The primary's entry in the /etc/hosts file that the user's program sees.
 
-    After a promotion, the name moves to the new primary immediately, or after the delay in the cluster's
-    ``endpoint``.
+    After a promotion, the name moves to the new primary immediately, or after a delay if the cluster file's
+    ``endpoint`` section sets one.
     """
 
     def __init__(self, cluster: Cluster, config: WorkerConfig, hosts_file: Path) -> None:

@@ -1,4 +1,4 @@
-"""``DeployedCluster`` describes a deployment with the keys of a cluster file, for any manager."""
+"""Translates the user's deployment files into the settings of an Outlast cluster file, for any cluster manager."""
 
 from __future__ import annotations
 
@@ -28,10 +28,11 @@ from outlast.plugins.postgres.servers._standby_names import standby_names
 
 
 class DeployedCluster:
-    """A deployment of the user's files, expressed as the cluster specs that the failure and remedy catalogs need.
+    """The cluster that the user's deployment files describe, expressed as ``ClusterSpec`` objects.
 
-    The specs hold only what those catalogs read, and no lab runs them. Their values are the deployment's effective
-    settings, clamped to what a cluster file accepts. Each manager's subclass adds its specific settings.
+    An assessment reads the specs to choose the failures to test and the fixes to suggest. They hold only what it
+    needs for that, and no lab runs them. Their values are the deployment's effective settings, clamped to what a
+    cluster file accepts. The subclass for each cluster manager adds that manager's settings.
 
     Args:
         system: The name of the cluster manager.
@@ -44,7 +45,10 @@ class DeployedCluster:
         self.hosts = [host for host in hosts if self.is_node(host)] or list(hosts)
 
     def specs(self) -> list[ClusterSpec]:
-        """Return one spec per node, in which all nodes have that node's settings. The primary's spec comes first."""
+        """Return one spec per node, starting with the primary.
+
+        Each spec describes the whole cluster as if every node had the settings of that one node.
+        """
         return [ClusterSpec(**self._shared_keys, **self._keys_on(host)) for host in self.hosts]
 
     def editors(self) -> list[DeployedEditor]:
@@ -66,7 +70,7 @@ class DeployedCluster:
         return {}
 
     def manager_keys(self, host: str) -> dict[str, Any]:
-        """Return the manager's section, and any other keys that it decides for a node."""
+        """Return the cluster file keys that are derived from the cluster manager's configuration on a host."""
         return {}
 
     def manager_services(self) -> list[str]:
@@ -123,7 +127,7 @@ class DeployedCluster:
         }
 
     def unused_names(self, prefix: str, wanted: int) -> list[str]:
-        """Return ``wanted`` names that no host uses, for members that need a host of their own in a cluster file."""
+        """Return unused host names, as many as ``wanted``. In a cluster file, each service needs a host of its own."""
         taken = {host.name for host in self.deployment.stack.hosts}
         names = (name for number in count(1) if (name := f"{prefix}-{number}") not in taken)
         return [next(names) for _ in range(wanted)]

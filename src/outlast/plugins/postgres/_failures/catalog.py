@@ -1,4 +1,4 @@
-"""The interface that this package's failure builders need from a ``FailureCatalog``."""
+"""The part of ``FailureCatalog`` that this package uses to define the failures that an assessment tests."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from outlast.systems.assessment import FailureMode
 
 
 class ClusterCatalog(Protocol):
-    """One cluster, its manager's timeouts, and the constructors of its failures."""
+    """Describes one cluster and its manager's timeouts, and builds the failure scenarios to test on that cluster."""
 
     spec: ClusterSpec
     mode: ReplicationMode
@@ -42,7 +42,7 @@ class ClusterCatalog(Protocol):
         """Return the standbys that the manager may promote."""
 
     def tolerated_s(self) -> float:
-        """Return the longest stall of the primary that is always tolerated."""
+        """Return the longest stall of the primary, in seconds, that the manager's settings always tolerate."""
 
     def sender_timeout_s(self) -> float:
         """Return how long the primary waits for an unresponsive standby."""
@@ -54,7 +54,7 @@ class ClusterCatalog(Protocol):
         """Return why commits block while one node is down, or ""."""
 
     def survived(self, name: str, title: str, *steps: Step, pinned: bool = False) -> FailureMode:
-        """Return a failure that the primary should survive."""
+        """Build a failure scenario from ``steps``, during which the primary should keep its role."""
 
     def failure(
         self,

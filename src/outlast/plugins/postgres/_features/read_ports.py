@@ -1,4 +1,4 @@
-"""Probes a proxy's port for reads as the application would use it."""
+"""Tests a proxy's read-only port by querying through it, as the application would."""
 
 from __future__ import annotations
 
@@ -39,10 +39,10 @@ class ReadPort:
     """A proxy's port for reads.
 
     Attributes:
-        read: Returns the error of a query, or "". It connects once per node, so that round-robin balancing reaches
-            every node.
-        hosts: The proxy hosts that have no failover, so that the port is expected to fail with them.
-        standbys_min: The number of standbys that guarantees that one of them is configured to serve this port.
+        read: Runs a query through the port, and returns the error, or "" on success. It opens as many connections as
+            there are nodes, so that round-robin balancing reaches every node.
+        hosts: The proxy hosts that no other host takes over from. The port is expected to fail if one of them is down.
+        standbys_min: How many standbys must be up to be sure that at least one of them serves this port.
     """
 
     read: Callable[[], Awaitable[str]]
@@ -52,7 +52,8 @@ class ReadPort:
     def can_serve_without(self, affected: Collection[str], spec: ClusterSpec) -> bool:
         """Return whether the port should still work while the ``affected`` members are down.
 
-        This includes a DCS quorum, because health checks may need the DCS to determine the roles.
+        One condition is that the DCS keeps its quorum, because the proxy's health checks may depend on the DCS to
+        determine the nodes' roles.
         """
         standbys = sum(node.name not in affected for node in spec.nodes) - 1
         voters = sum(member.name not in affected for member in spec.dcs)
@@ -93,7 +94,10 @@ async def state_of(name: str, port: ReadPort | None, primary: PrimarySession) ->
 
 
 def published_ports(cluster: Cluster) -> dict[str, ReadPort]:
-    """Return the read port or read database of each proxy in a lab. Only one proxy of each kind is published."""
+    """Return the read-only port (or database name) of each kind of proxy in a lab, keyed by a description.
+
+    A lab forwards ports on this machine to only one proxy of each kind, so only that proxy is tested.
+    """
     services = [service.name for service in cluster.spec.services]
     by_name = {route.name: route for route in routes(cluster)}
     ports: dict[str, ReadPort] = {}

@@ -49,7 +49,7 @@ async def synchronous_if_configured(primary: PrimarySession) -> FeatureState | N
 
 
 async def synchronous(primary: PrimarySession) -> FeatureState:
-    """Return the state of synchronous replication, whose level is the number of standbys that confirm each commit."""
+    """Return the state of synchronous replication. Its ``level`` is the number of standbys that confirm each commit."""
     level, detail = await _confirming(primary)
     return FeatureState(
         FeatureKind.SYNCHRONOUS,
@@ -80,15 +80,16 @@ async def logical_slots(primary: PrimarySession, managed: Collection[str]) -> li
     """Return the logical slots that can be expected to survive a failover.
 
     Args:
-        managed: The slots that the manager recreates if they are missing. Their position is recorded, because only a
-            jump in it reveals a loss.
+        managed: The slots that the cluster manager recreates if they are missing. If such a slot has no consumer, its
+            WAL position is recorded, because only a jump in that position shows that the slot was lost and recreated.
     """
     states = []
     for (slot,) in await primary.rows(_LOGICAL_SLOTS):
         if slot["slot_name"] == SLOT:
             continue  # the cdc workload checks its own slot
         if slot.get("failover") and not slot["active"]:
-            # Skip an idle failover slot: a standby keeps its copy only after a consumer has advanced the slot.
+            # A failover slot without a consumer may not survive. A standby keeps its copy of the slot only after a
+            # consumer has advanced the original.
             continue
         state = _slot_state(slot["slot_name"], slot.get("wal_status"), primary)
         if slot["slot_name"] in managed and not slot["active"]:

@@ -1,4 +1,4 @@
-"""Runs the data files on the primary of a healthy lab, and waits until the standbys have the result.
+"""Loads the user's SQL files into the primary of a healthy lab, and waits until the standbys have replicated them.
 
 The files run as the application's role, so that this role owns what they create. The role is a superuser only during
 the load.
@@ -38,7 +38,7 @@ CATCH_UP_TIMEOUT_S: Final = 120.0
 """The time that standbys get to catch up, in addition to twice the time that loading took."""
 
 # Statement logging is off, because logs are stored with the run and must not contain the file's statements.
-# Timeouts are off, because they are meant for the cluster's clients.
+# Session timeouts are off, because they are meant for the application and could interrupt a long load.
 _SESSION: Final = """
 SELECT set_config(name, wanted, false) FROM pg_settings JOIN (VALUES
   ('client_encoding', 'UTF8'), ('lc_messages', 'C'), ('synchronous_commit', 'off'), ('log_min_messages', 'fatal'),
@@ -79,7 +79,7 @@ _MAY_NAME_ROLE: Final = (
 
 
 async def load_data(cluster: Cluster, progress: Progress) -> None:
-    """Load the files of the cluster's ``data``.
+    """Load the SQL files that the cluster's ``data`` setting lists.
 
     Raises:
         ConfigError: A file has an error.
@@ -147,7 +147,8 @@ class _DataLoader:
     async def require_extensions(self) -> None:
         """Raise UnavailableError if the server lacks a required extension.
 
-        The earlier check on disk is not enough, because it cannot inspect a build with an unusual layout.
+        The installation's files were already checked before the lab started, but that check cannot inspect a
+        PostgreSQL build with an unusual directory layout.
         """
         available = await _query(self._admin, "SELECT name FROM pg_available_extensions")
         for name in EXTENSIONS.of(self._spec):
@@ -175,7 +176,7 @@ class _DataLoader:
         for role in sorted({*owners, *self._added_roles} - roles):
             if role not in members:
                 await query(f"GRANT {identifier(role)} TO {user}")
-            elif role in owners:  # a GRANT is impossible, because two roles cannot be members of each other
+            elif role in owners:  # this role is a member of the user's role, so the reverse GRANT would fail
                 await query(f"REASSIGN OWNED BY {identifier(role)} TO {user}")
         if await query("SELECT 1 FROM pg_namespace WHERE nspname = 'public'"):
             await query(f"GRANT ALL ON SCHEMA public TO {user}")
@@ -215,7 +216,7 @@ class _DataLoader:
     async def _session(
         self, connection: Connection, file: DataFile, script: SqlScript, fitting: LabFitting
     ) -> bool:
-        """Run statements until the next connect command or the end of the file. Return True for a connect command."""
+        """Run statements until psql's next connect command or the end of the file. Return True if it was the former."""
         await connection.execute(raw(f"{_SESSION}; SET SESSION AUTHORIZATION {self._user}"))
         reconnects, begun_line = False, 0
         for statement in script:

@@ -18,8 +18,8 @@ _LOGICAL: Final = ("postgresql.conf", "wal_level = replica", "wal_level = logica
 def check_default_slot_limit(deployment: Deployment) -> Iterator[Problem]:
     """Report a server that uses slots but leaves ``max_slot_wal_keep_size`` at its unlimited default.
 
-    WAL can then fill the disk: for example, Patroni keeps the slot of a member that runs but does not stream. An
-    explicit -1 is reported by the rule no-slot-limit instead.
+    A slot can then retain WAL until the disk is full. For example, Patroni keeps the slot of a member that runs but
+    does not stream. If the user set the value to -1 explicitly, the rule ``no-slot-limit`` reports it instead.
     """
     has_slots = any(node.dynamic.uses_slots for node in deployment.patroni.nodes) or any(
         node.is_on("use_replication_slots") for node in deployment.repmgr_nodes

@@ -47,14 +47,15 @@ TICK_NS: Final = 10_000_000
 SLEEP_MAX_NS: Final = 50_000_000
 """The longest time that the loop sleeps.
 
-This bounds how long ``stop`` takes to be noticed, because Python resumes a sleep that a signal interrupts.
+A signal does not end the sleep, because Python resumes it after the handler has run. This limit therefore bounds
+how long the loop takes to notice a call of ``stop``.
 """
 
 _TIMELINE_DIGITS: Final = 8
 _BINARY: Final = 1
 _EVENTS_MAX: Final = 64
-# These are looked up once, because looking up an enum member or a class method costs half as much as a system
-# call.
+# These aliases keep lookups out of the hot loop. Looking up an enum member or a class method is slow: about half the
+# cost of a system call.
 _from_bytes: Final = int.from_bytes
 _TUPLES_OK: Final = int(pq.ExecStatus.TUPLES_OK)
 _IDLE, _BUSY, _PAUSED, _WAITING = ClientState.IDLE, ClientState.BUSY, ClientState.PAUSED, ClientState.WAITING
@@ -178,8 +179,8 @@ class SqlWorker:
     def _wait(self, wake_ns: int) -> None:
         """Sleep until a socket is ready or wake_ns has come, and serve the sockets.
 
-        A closed loop without pauses has no other work between ticks, so this method then keeps serving the
-        sockets until the next tick.
+        If each client sends its next operation as soon as it gets a reply, the caller has nothing to schedule. This
+        method then keeps serving the sockets for up to ``TICK_NS``, instead of returning after the first event.
         """
         poll, clients = self._sockets.poll, self._sockets.clients
         now = now_ns()
@@ -203,8 +204,8 @@ class SqlWorker:
 
     def _check_deadlines(self, now: int) -> None:
         self._tick_ns = now + TICK_NS
-        # No operation that is sent from now on can time out before this alarm, so ``_send`` need not set an
-        # alarm.
+        # Check the deadlines again after one query timeout at the latest. No operation that is sent from now on can
+        # time out sooner, so ``_send`` need not move the alarm.
         self._sockets.alarm_ns = now + self._timeout_ns
         for client in self._clients:
             if now < client.deadline_ns:
@@ -374,8 +375,9 @@ class SqlWorker:
     def _send_waiting(self, client: SqlClient, due_ns: int) -> None:
         """Send an operation.
 
-        Its recorded latency includes any wait for a connection since ``due_ns``, but not the worker's own
-        scheduling delays.
+        If the client had to reconnect first, the recorded start is backdated to when it would otherwise have been
+        ready, but to no earlier than ``due_ns``. The latency thus includes the wait for a connection, but not the
+        worker's own scheduling delays.
         """
         now = now_ns()
         at_ns, client.down_ns = min(now, max(due_ns, client.down_ns or now)), 0
@@ -393,8 +395,9 @@ class SqlWorker:
     def _record_unsent(self, start_ns: int, until_ns: int, rate_per_s: float) -> None:
         """Record the operations that were due before the end and were still waiting for an idle client.
 
-        In a paced workload, the last operations of a burst wait for the first ones, so they are omitted unless
-        they are already late.
+        They are recorded as failed. A workload with its own schedule (``Paced``) may send bursts, in which a short wait
+        is normal. If such a workload still has a busy client, only operations that are more than ``late_max_s``
+        overdue are recorded.
         """
         if self._paced is not None and any(client.state is _BUSY for client in self._clients):
             until_ns -= int(self._config.late_max_s * NS_PER_S)

@@ -33,9 +33,10 @@ def edits_of_backends(backends: Iterable[Section], change: SettingsChange) -> li
 def _with_followers(
     settings: Mapping[str, JsonValue], backend: Section, change: SettingsChange
 ) -> dict[str, JsonValue]:
-    """Return ``settings`` plus the tested values of the timings that would otherwise inherit a changed value.
+    """Return ``settings``, plus explicit values for the unset timings that default to one of those settings.
 
-    For example, ``fastinter`` defaults to ``inter``.
+    For example, ``fastinter`` defaults to ``inter``, so a change of ``inter`` would change it too. Each such timing
+    gets the value with which the change was tested.
     """
     tested, followers = HAPROXY_SECTION.of(change.after), list[str]()
     if "inter" in settings:

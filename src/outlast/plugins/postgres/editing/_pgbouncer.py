@@ -25,5 +25,5 @@ class PgbouncerEditor(ConfigEditor):
         yield texts
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """Return the step that reloads every PgBouncer."""
+        """Return the instruction for the user to repeat the change on every PgBouncer and reload it."""
         return [untested("Make this change for every PgBouncer, and reload it.")]

@@ -49,8 +49,8 @@ async def leave_running(
         connection = await cluster.connect(node, database=database)
         try:
             await connection.execute(_DETACH, (session,))
-            # Do not wait for the result. The server notices that its client is gone only when it next sends to
-            # it.
+            # Disconnect without waiting for the result. The query keeps running, because the server notices the
+            # closed connection only when it next sends to the client.
             connection.pgconn.send_query(query.encode())
             if connection.pgconn.flush():
                 raise HostError(f"cannot send a statement to {node}")

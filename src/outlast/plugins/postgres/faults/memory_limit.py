@@ -35,7 +35,7 @@ class MemoryLimit(OnServers, AgentFault):
     scope = Scope.SERVERS
 
     def words(self, params: Mapping[str, JSON]) -> list[str]:
-        """Return the agent's arguments, which include the headroom."""
+        """Return the command-line arguments of the helper process that applies the limit on the host."""
         return ["limit_memory", str(int(number(params, "headroom_bytes")))]
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
@@ -45,7 +45,7 @@ class MemoryLimit(OnServers, AgentFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Choose a name for the agent process."""
+        """Choose a name for the helper process that applies the limit on the host."""
         return Injection(self.name, targets, params, {"agent": f"fault:mem{rng.getrandbits(16):04x}"})
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:

@@ -1,4 +1,6 @@
-"""Attaches a server to a primary without a cluster manager, by repointing it while it runs or by rejoining it.
+"""Makes a server a standby of a given primary, in clusters that have no cluster manager to do so.
+
+A running standby is simply repointed at the primary. Any other server goes through a rejoin.
 
 A rejoin takes these steps:
 
@@ -61,7 +63,7 @@ def slot_name(node: str) -> str:
 
 
 async def configure(config: ServerConfig, primary: str | None) -> None:
-    """Write a server's configuration files, as a standby of the address ``primary`` unless that is None."""
+    """Write a server's configuration files. If ``primary`` is an address, make the server a standby of it."""
     await config.server.configure(config.parameters, config.hba)
     if primary is not None:
         await config.server.become_standby_of(primary, REPLICATOR, slot_name(config.name))
@@ -175,7 +177,7 @@ async def reseed(config: ServerConfig, primary: str, say: Say) -> None:
 
 
 def _alone(config: ServerConfig) -> AbstractAsyncContextManager[None]:
-    """Return the lock for rebuilding this server, which the node's agent and Outlast may both attempt at once."""
+    """Return a lock that keeps the node's agent and Outlast's own process from rebuilding this server at once."""
     place = config.server.host.folder / LOCK
     return exclusive_lock(place, BACKUP_TIMEOUT_S, f"{config.name} is being rebuilt by another process")
 

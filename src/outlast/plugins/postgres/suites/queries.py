@@ -1,7 +1,7 @@
 """SQL helpers for suite tests: read and write on one node, wait for a new primary, and compare replicas.
 
-The connections bypass the lab's network, so a test can reach a node that its peers cannot. Drills test what
-clients on that network experience.
+The connections bypass the lab's network, so a test can reach a node that its peers cannot. To test what clients
+experience during a network fault, use a drill instead.
 """
 
 from __future__ import annotations
@@ -152,8 +152,8 @@ def failover_finding(stage: Stage, took_s: float, summary: str, *, is_abrupt: bo
     The limit is 30 s. A system that is known to fail over slowly may take as long as its timeouts add up to.
 
     Args:
-        is_abrupt: Whether the manager had to detect the primary's loss. After a clean stop, the manager does not
-            wait for a timeout.
+        is_abrupt: Whether the primary failed without a clean stop, so that the manager had to wait for a timeout. Only
+            then can a failover that exceeds the limit be attributed to the configured timeouts.
     """
     spec, model = stage.cluster.spec, stage.cluster.model
     slow = system(spec.system).fails_over_slowly and model.outage_s > FAILOVER_S_MAX

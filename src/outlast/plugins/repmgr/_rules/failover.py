@@ -54,12 +54,18 @@ def _member_count(deployment: Deployment) -> int:
 
 
 def _reconnection_s(node: RepmgrNode) -> int:
-    """Return the minimum time for which a standby retries its primary. There is no pause after the last attempt."""
+    """Return the minimum time for which a standby tries to reconnect to its primary before it starts a failover.
+
+    There is no pause after the last attempt, hence the subtraction.
+    """
     return (node.number("reconnect_attempts") - 1) * node.number("reconnect_interval")
 
 
 def _spare_child(deployment: Deployment, node: RepmgrNode) -> str:
-    """Return extra text for the fencing advice: the settings that let the primary survive the loss of one standby."""
+    """Return text to append to the advice to set ``child_nodes_disconnect_command``, or "".
+
+    It names the settings that keep that command from stopping the primary when only one standby is lost.
+    """
     children = _member_count(deployment) - 1
     also = ""
     if node.required_children(children) >= children:
@@ -118,7 +124,7 @@ def _barred(deployment: Deployment) -> Iterator[Problem]:
 
 @NO_CANDIDATE
 def check_candidates(deployment: Deployment) -> Iterator[Problem]:
-    """Report the nodes that cannot be promoted, if fewer than two nodes can be primary, which rules out a failover."""
+    """If no failover is possible because fewer than two nodes can be primary, report the nodes that cannot be."""
     if _candidate_count(deployment) < 2:
         yield from _barred(deployment)
 
@@ -320,8 +326,9 @@ def check_fencing(deployment: Deployment) -> Iterator[Problem]:
     for node in nodes:
         if node["child_nodes_disconnect_command"].text:
             continue
-        # Three delays must pass before the fastest standby stops retrying: wal_sender_timeout, the check
-        # interval and the disconnect timeout. So give each a quarter of that standby's retry time.
+        # An isolated primary must be stopped before the first standby gives up reconnecting and starts a failover.
+        # Stopping it takes three delays in a row: wal_sender_timeout, the check interval and the disconnect timeout.
+        # So allow each about a quarter of the shortest time for which a standby tries to reconnect.
         wait_s = max(1, min(map(_reconnection_s, nodes)) // 4)
         times = {"wait_s": wait_s, "check_s": min(5, wait_s), "sender_s": max(3, wait_s)}
         yield Problem(

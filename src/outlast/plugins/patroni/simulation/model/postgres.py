@@ -1,4 +1,4 @@
-"""A PostgreSQL server: its data directory, its WAL, and how it starts, stops and is promoted."""
+"""A simulated PostgreSQL server: its data directory, its WAL, and how it starts, stops and is promoted."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Branch:
     end: int = FIRST_LSN
 
     def lineage(self) -> Iterator[tuple[Branch, float]]:
-        """Yield this branch and its ancestors, each with the WAL position up to which this branch includes it."""
+        """Yield this branch and its ancestors, each with the position up to which its WAL is part of this branch."""
         branch: Branch | None = self
         limit = math.inf
         while branch is not None:
@@ -51,14 +51,15 @@ class Branch:
 
 
 class VirtualServer:
-    """One node's PostgreSQL. A standby receives, flushes and replays in one step.
+    """One node's simulated PostgreSQL server. As a standby, it receives, flushes and replays WAL in a single step.
 
     Attributes:
         lsn: The end of the flushed WAL.
         inserted: The end of all WAL. It is ahead of ``lsn`` only with ``synchronous_commit = off``.
         control_state: The state in pg_control.
         files: The settings on disk. A start or a reload copies them to ``settings``.
-        is_postmaster_paused: Existing sessions continue, but new connections and signals are not handled.
+        is_postmaster_paused: Whether the postmaster alone is frozen. Existing sessions then continue, but new
+            connections and signals are not handled.
     """
 
     def __init__(self, world: Surroundings, name: str, branch: Branch, files: ServerSettings) -> None:

@@ -13,7 +13,7 @@ from outlast.plugins._deployment.model.nodes import DatabaseNode
 
 
 def node_of(server: Server, deployment: Deployment) -> DatabaseNode | None:
-    """Return the node behind a server, if the files show it."""
+    """Return the database node that an HAProxy ``server`` line leads to, or None if the user's files do not show it."""
     machine = deployment.addresses.machine
     nodes = [node for node in deployment.nodes if node.host and node.host == machine(server.database_host)]
     if len(nodes) > 1:
@@ -25,9 +25,9 @@ def node_of(server: Server, deployment: Deployment) -> DatabaseNode | None:
 def servers_by_node(
     backend: HaproxyBackend, haproxy: HaproxyConfig, deployment: Deployment
 ) -> dict[DatabaseNode, list[Server]]:
-    """Return the backend's servers that best match each node.
+    """Return, for each database node, the ``server`` lines of an HAProxy backend that match it best.
 
-    A node's host may appear in further server lines, for another cluster on other ports.
+    The host alone is not enough, because other lines may name the same host with the ports of another cluster.
     """
     on_host: dict[DatabaseNode, list[Server]] = {}
     for server in backend.servers:
@@ -45,7 +45,7 @@ def servers_by_node(
 def candidates(
     haproxy: HaproxyConfig, deployment: Deployment
 ) -> Iterator[tuple[HaproxyBackend, Server, DatabaseNode]]:
-    """Yield each server for writes whose node can become the primary."""
+    """Yield each ``server`` line in HAProxy's backends for writes that leads to a node that can become the primary."""
     for backend in haproxy.write_backends:
         for node, servers in servers_by_node(backend, haproxy, deployment).items():
             if node.may_lead:

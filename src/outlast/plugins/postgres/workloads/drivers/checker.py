@@ -37,12 +37,12 @@ READ_ONLY: Final = "25006"
 WRITABLE_GAP_S: Final = 0.5
 """The cluster counts as writable between two acknowledgements that are at most this far apart."""
 SILENT_S: Final = 3.0
-"""The period at the end of the workload in which a setup must get an acknowledgement to count as recovered."""
+"""A driver configuration counts as recovered if it stored an acknowledged order this close to the workload's end."""
 
 
 @dataclass(frozen=True, slots=True)
 class Score:
-    """The results of one setup.
+    """The results of one setup, which is one database driver with one configuration.
 
     Attributes:
         acked: The number of acknowledged orders.
@@ -50,11 +50,13 @@ class Score:
         delay_s: The longest time without such an order, counting only the time in which the cluster was writable
             (the writable clock).
         recovered: Whether the setup was writing again at the end. See ``SILENT_S``.
-        hung: The number of attempts that took longer than the limit, on the writable clock.
-        read_only_s: The time from the setup's first to its last read-only error, on the writable clock.
+        hung: The number of attempts that took longer than the limit, counting only the time in which the cluster was
+            writable.
+        read_only_s: The time from the setup's first to its last read-only error, counting only the time in which the
+            cluster was writable.
         errors: The number of failed attempts in each error class.
         lost: The number of orders that were acknowledged but are missing.
-        half: The number of orders with one item but not the other.
+        half: The number of partially stored orders. Each order has two items, which must be stored equally often.
         doubled: The number of orders that were stored more than once.
         unasked: The number of orders that were stored more often than the program's attempts can explain. Either
             the driver retried on its own, or it reported a failure for a write that succeeded.
@@ -117,7 +119,7 @@ def _within_load(history: History, at_ns: I64) -> I64:
 
 
 def scores(history: History, limit_s: float = np.inf) -> list[Score] | None:
-    """Return the score of each setup that ran, or None without a final read. O(setups × ops log ops)."""
+    """Return the score of each driver configuration (setup), or None without a final read. O(setups × ops log ops)."""
     rows = final_values(history, DRIVERS)
     if rows is None:
         return None
@@ -163,7 +165,7 @@ def _occurrences(ordered: I64, wanted: I64) -> I64:
 
 
 def _judged(troubles: Mapping[str, Sequence[str]], good: str, named: Sequence[str]) -> tuple[Verdict, str]:
-    """Return the verdict and the summary, given each setup's problems.
+    """Return the verdict and the summary, given the problems of each driver configuration (setup).
 
     Args:
         good: The phrase that describes the setups without problems.
@@ -185,9 +187,10 @@ def _judged(troubles: Mapping[str, Sequence[str]], good: str, named: Sequence[st
 
 @dataclass(frozen=True, slots=True)
 class ExactlyOnce:
-    """Fails if a setup that affects the verdict lost, duplicated or partially wrote an order.
+    """Fails if a driver configuration (setup) lost, duplicated or partially wrote an order.
 
-    ``named`` holds the setups that the drill selects by their full names. See ``must_survive``.
+    It also fails if an order was stored more often than the program's attempts explain. Setups that only demonstrate
+    what can go wrong do not affect the verdict, unless the drill lists them by name in ``named``. See ``must_survive``.
     """
 
     named: tuple[str, ...] = ()
@@ -212,7 +215,10 @@ class ExactlyOnce:
 
 @dataclass(frozen=True, slots=True)
 class LostOrders:
-    """Limits the total number of lost orders over all setups that affect the verdict (see ``must_survive``)."""
+    """Fails if the driver configurations (setups) together lost more than ``limit`` acknowledged orders.
+
+    Setups that only demonstrate what can go wrong are not counted (see ``must_survive``).
+    """
 
     limit: int
     named: tuple[str, ...] = ()
@@ -255,12 +261,13 @@ def missing_orders(history: History) -> Mask:
 
 @dataclass(frozen=True, slots=True)
 class EachSetup:
-    """Runs a checker separately for each setup that affects the verdict (see ``must_survive``).
+    """Runs a checker separately for each driver configuration (setup) that affects the verdict (see ``must_survive``).
 
     Otherwise, one setup's successful writes could hide another setup's outage.
 
     Attributes:
-        checker: A checker that was created for the workload ``REQUESTS``.
+        checker: The checker to run. It must be created with the placeholder workload name ``REQUESTS``, under which it
+            is given each setup's operations.
     """
 
     checker: Checker
@@ -286,13 +293,13 @@ class EachSetup:
 
 @dataclass(frozen=True, slots=True)
 class Reconnect:
-    """Fails if a setup could not write for more than ``limit_s`` while other clients could.
+    """Fails if a driver configuration (setup) was unable to write for over ``limit_s`` while other clients could.
 
     Only the setups that affect the verdict count (see ``must_survive``).
 
     Attributes:
         wanted: The setups that the drill requested. Those that did not run are reported as skipped.
-        named: The setups that the drill selects by their full names.
+        named: The setups that the drill lists by their full names. They always affect the verdict.
     """
 
     limit_s: float
@@ -323,7 +330,8 @@ class Reconnect:
             summary += (
                 f"; {len(skipped)} skipped because the toolchain is not installed: {', '.join(skipped)}"
             )
-        # Measure overload only during the workload, and not during the compilation that precedes it.
+        # The check for an overloaded machine reads this window from the evidence. It covers only the workload, so
+        # that compiling the driver programs beforehand does not count as overload.
         window = {"from_s": 0.0, "until_s": (history.end_ns - history.start_ns) / NS_PER_S}
         evidence = tuple(
             Evidence(
