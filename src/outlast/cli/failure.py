@@ -51,7 +51,8 @@ class CommandFailure:
 def _has_own_kind(error_class: type) -> bool:
     """Return whether an error class has its own ``kind`` in the output.
 
-    Internal classes use their base class's kind.
+    A class has none if its name starts with an underscore or it sets ``_has_own_kind = False``. It is then reported
+    with the kind of a base class.
     """
     return not error_class.__name__.startswith("_") and bool(vars(error_class).get("_has_own_kind", True))
 

@@ -73,7 +73,8 @@ def written_drill(drill: DrillSpec, cluster: ClusterSpec | None) -> str:
         if key == "name" or (key != "cluster" and value != plainest[key])
     }
     for place, entry in enumerate(drill.timeline):
-        # Omit the default: an explicit `heal: end` would not wait for the clients to recover.
+        # Leave `heal` out if the drill did not set it. Writing its default value would change the drill: with an
+        # explicit `heal: end`, the healing does not wait for the clients to recover.
         if not entry.states_heal:
             del cast("Any", document)["timeline"][place]["heal"]
     for name, load in drill.workload.items():
@@ -94,7 +95,8 @@ def _as_needs(cluster: ClusterSpec) -> dict[str, JsonValue]:
             own = {
                 key: value for key, value in document.items() if key != "name" and value != preset.get(key)
             }
-            # Write `ports_if_free` too, because it defaults only to ports that a preset sets.
+            # By default, `ports_if_free` lists only the ports that come from a preset. These ports are written into
+            # the file instead, so the list must be written too.
             if "ports" in own:
                 own["ports_if_free"] = [name for name in cluster.ports_if_free if name in cluster.ports]
             differing.append({"preset": name, **own})

@@ -71,7 +71,7 @@ class SystemContract(LabContract):
                     )
 
     def test_it_comes_up_healthy(self, contract_cluster: Cluster) -> None:
-        """The view is ready and shows every node as healthy."""
+        """After start-up, the cluster reports that it is ready and that every node is healthy."""
         view = asyncio.run(contract_cluster.view())
         assert view.ready and not view.missing, f"not healthy after bring-up: {view.missing}"
         healthy = {node.name for node in view.nodes if node.healthy}

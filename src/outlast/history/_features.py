@@ -8,9 +8,9 @@ from enum import StrEnum
 from typing import Final
 
 STILL_WORKS: Final = "still_works"
-"""The name of the check, and of its limit, that compares the features before and after the faults."""
+"""The name of the check that compares the features before and after the faults. Its limit has the same name."""
 ALREADY_BROKEN: Final = "already_broken"
-"""The key in the ``still_works`` check's evidence details for whether a feature was broken before the faults."""
+"""A key in the evidence of the ``still_works`` check. It records whether a feature was broken before the faults."""
 
 
 class FeatureKind(StrEnum):
@@ -41,8 +41,8 @@ class FeatureState:
             required to work.
         node: For a feature that is configured on each node separately, the primary on which it was confirmed to
             work or to fail. Otherwise "".
-        position: The WAL position of a managed logical slot that has no consumer, and therefore must not move.
-            Otherwise "".
+        position: For a managed logical slot that has no consumer, the slot's WAL position, which must not move
+            because nothing reads from the slot. Otherwise "".
     """
 
     kind: FeatureKind

@@ -16,7 +16,7 @@ ACCEPT_OPTION: Final = "--accept-differences"
 ENTIRE_FILE: Final = "this configuration"
 """The value of ``LabDifference.yours`` when a difference does not concern a particular setting."""
 LAB_GAP: Final = "lab_gap"
-"""The key of the run note that names something that the user's files need and the lab lacked, such as a script."""
+"""A key in a run's notes. Its value names what the lab lacked although the user's files need it, such as a script."""
 FAILING_ARCHIVER: Final = "archive_command keeps failing in the lab"
 """The value of ``LabDifference.yours`` if the user's ``archive_command`` fails in the lab.
 
@@ -25,14 +25,15 @@ This difference does not change the verdict, but every report shows it.
 MANAGER_STAYS_DOWN: Final = "the manager's unit does not restart it at once"
 """The value of ``LabDifference.yours`` if the user's service unit does not promptly restart the cluster manager.
 
-When an assessment of a translated cluster sees this value, it leaves a killed manager down.
+If a cluster file lists this difference, an assessment does not restart the manager after killing it.
 """
 SIMULATED_OPERATOR: Final = (
     "an operator acts within seconds, as Outlast did here. This cluster never fails over by itself"
 )
 """The assumption that an assessment records if Outlast had to act as the operator of a cluster without failover.
 
-This assumption rules out a pass, as a decisive difference does.
+Like a difference between the lab and the user's files that can change the result, this assumption rules out a pass
+unless the user accepts the differences.
 """
 _PLACES_MAX: Final = 3
 
@@ -56,8 +57,8 @@ class LabDifference(Documented):
         lab: What the lab does instead.
         decisive: Whether the difference can change which node is promoted, whether commits survive, whether a
             node rejoins, or how clients find the primary.
-        replaces: The part of the user's cluster that the lab replaces with a stand-in, or None. If this part can
-            cause a check to fail, that failure becomes ``unknown``.
+        replaces: The part of the user's cluster that the lab replaces with a stand-in, or None. If a check fails in a
+            way that the stand-in could have caused, its verdict becomes ``unknown``.
     """
 
     file: str
@@ -87,9 +88,9 @@ def differences_in(cluster: Mapping[str, object]) -> tuple[LabDifference, ...]:
 
 
 def described(differences: Iterable[LabDifference], *, decisive: bool = True) -> list[str]:
-    """Return one line for each decisive difference, or for each harmless one if ``decisive`` is false.
+    """Describe the differences that can change a run's result or, if ``decisive`` is false, the harmless ones.
 
-    A difference that occurs in several places gets one line, which lists the places.
+    Each difference gets one line. If it occurs at several locations in the files, that line lists the first few.
     """
     places: dict[str, list[str]] = {}
     for difference in differences:
@@ -105,7 +106,7 @@ def described(differences: Iterable[LabDifference], *, decisive: bool = True) ->
 
 
 def decisive_summary(differences: Sequence[LabDifference]) -> str:
-    """Return a clause that counts the decisive differences, or "" if there are none."""
+    """Return a clause that counts the differences that can change a run's result, or "" if there are none."""
     count = len(described(differences))
     return (
         f"the lab differs from your files in {plural(count, 'way')} that can change the result"

@@ -17,7 +17,7 @@ UNCERTAIN: Final = "the commit was discarded, and may have been acknowledged"
 """The error text of a commit operation that was discarded but may have been acknowledged."""
 
 HEADLINE: Final = "headline"
-"""A key in the details of a finding's first evidence. Its value is the result, in one sentence about the program."""
+"""A key in ``finding.evidence[0].details``. Its value is one sentence that states the result for the user's program."""
 PROGRAM_CAUSES: Final = (
     "program-slow-to-recover",
     "program-exited",
@@ -87,11 +87,12 @@ class ProgramRecord:
         skips_standby: Whether the program's sessions turned off the wait for a synchronous standby.
         gaps: Why commits may be missing from the history.
         unchecked: The writes that Outlast cannot observe on the servers.
-        writable_ns: The times of the connection probe's commits that survived.
+        writable_ns: The times at which Outlast's own test writes on new connections committed. Only commits that
+            survived are listed.
         connection: What Outlast added to the program's connection settings.
         last_lines: The last lines of the program's output.
-        steady_state: What the program did besides committing. It is None on an attached cluster, and in runs of
-            earlier releases.
+        steady_state: The program's regular activity other than commits, such as reads and LISTEN. It is None on an
+            attached cluster, and in runs of earlier releases.
         requests: The name of each HTTP request that Outlast kept sending to the program.
         assistance: A description of any help that Outlast gave the program and that may have hidden a bug.
     """

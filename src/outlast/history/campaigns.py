@@ -31,9 +31,9 @@ FORMAT: Final = "outlast-campaign"
 VERSION: Final = 1
 DRILL: Final = "drill"
 SYSTEM: Final = "system"
-"""The keys (``DRILL``, ``SYSTEM``) that select the drill and the preset or cluster file of a campaign cell.
+"""``DRILL`` and ``SYSTEM`` are the two special keys in the ``key=value`` pairs that define a group of runs (a cell).
 
-A cell is a group of runs with the same ``key=value`` pairs. Any other key in a cell is a setting.
+``DRILL`` selects the drill, and ``SYSTEM`` selects the preset or cluster file. Any other key is a setting.
 """
 _ROWS: Final = "runs.jsonl"
 _PARQUET: Final = "runs.parquet"
@@ -42,7 +42,7 @@ _STORES: Final = "stores"
 
 @dataclass(frozen=True, slots=True)
 class CampaignPlan:
-    """What a campaign runs.
+    """The plan of a campaign, which repeats a drill many times for each group of settings (a cell).
 
     Attributes:
         drill: The drill's name.
@@ -73,10 +73,11 @@ class CampaignRun:
         tries: How many times the run was started.
         signature: What failed and why, without the details that vary between runs. It is "" for a pass.
         reason: The reason for the verdict, in one sentence.
-        outage_s: The downtime that was compared with the limit. It may be the downtime of new connections.
+        outage_s: The downtime that was compared with the limit. It may be the time for which new connections failed,
+            instead of the workload's own downtime.
         store: The run's directory. It is "" for a pass, whose data is not kept.
-        is_repeat: Whether this run repeats, on a new lab, the run with the same number that failed on a
-            reused lab. Repeats do not count towards any rate.
+        is_repeat: Whether this run is the repeat, on a new lab, of a run that failed on a reused lab. It has the same
+            ``number`` as that run. Repeats do not count towards any failure rate.
     """
 
     settings: str

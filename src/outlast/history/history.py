@@ -76,7 +76,7 @@ class FaultRecord:
     ending: str = ""
     ending_evidence: str = ""
     permanent: bool = False
-    """Whether the drill specified ``heal: never``, so that the fault stayed active through the final read."""
+    """Whether the drill specified ``heal: never``, so that the fault was still active when the data was read back."""
     left_down: tuple[str, ...] = ()
     """The targets whose server stayed down after the healing, because only an operator would start it."""
 
@@ -92,7 +92,10 @@ class FaultRecord:
 
 
 def excused_nodes(faults: Iterable[FaultRecord]) -> frozenset[str]:
-    """Return the members that need not be back at the end of a run: their fault is never healed, or they stay down."""
+    """Return the members that need not be running at the end of a run.
+
+    These are the targets of faults that are never healed, and the servers that only an operator would start again.
+    """
     return frozenset(
         name for fault in faults for name in (fault.targets if fault.permanent else fault.left_down)
     )
@@ -190,7 +193,7 @@ class Said:
 
 @dataclass(frozen=True, slots=True)
 class NodeContent:
-    """A hash of each of one node's tables in the final read, at an LSN that the node had replayed."""
+    """The hash and row count of each table on one node at the end of a run, at an LSN that the node had replayed."""
 
     node: str
     lsn: int
@@ -204,8 +207,8 @@ class FinalRead:
 
     Attributes:
         at_ns: When the read from ``primary`` began.
-        values: Sorted int64 values by workload name. Any further arrays of a workload have keys that start with
-            the workload's name.
+        values: The values that each workload's data contains, as a sorted int64 array, by workload name. A workload
+            may add further arrays under keys that start with its name.
         contents: One entry for each node that was compared.
         missing: The nodes that did not return or catch up.
         timeline_starts: Each surviving timeline, with the LSN at which it forked from its parent.
@@ -264,9 +267,10 @@ class History:
         said: Excerpts from the cluster's logs.
         changes: What a logical replication consumer received.
         resources: The samples of resource usage, ordered by time.
-        connections: The connection probe's attempts, ordered by time.
-        features: The observations of the cluster's features. It is None unless the cluster recovered from a
-            fault.
+        connections: Outlast's attempts during the run to open a new connection and commit a write on it, ordered by
+            time.
+        features: Whether features such as WAL archiving worked before and after the faults. It is None unless the
+            cluster recovered from a fault.
     """
 
     ops: Ops

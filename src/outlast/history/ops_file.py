@@ -1,8 +1,8 @@
 """Stores a history's operations as one Arrow file, which is compressed, self-describing and readable anywhere.
 
-A recording is designed to survive a kill, whereas this file is designed for long-term storage. It has one
-column for each column of ``Ops``. Function, node and error are dictionary-encoded. A missing key, value,
-node, error or completion is null.
+The recordings that workers write during a run are designed to survive a kill. This file is instead designed for
+long-term storage. It has one column for each column of ``Ops``. Function, node and error are dictionary-encoded. A
+missing key, value, node, error or completion is null.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Reads recordings, and merges the workers' files into one ``Ops``.
+"""Reads the operations that each worker process recorded (its *recording*), and merges them into one ``Ops``.
 
 This also works while a recording is being written, and after its writer was killed.
 """
@@ -49,9 +49,10 @@ class LiveCounts:
 
 @dataclass(frozen=True, slots=True)
 class _Names:
-    """A recording's name table: its function names and its tags (see ``Tag``), indexed by code.
+    """The tables that decode a recording's integer codes into function names and tags.
 
-    Tag 0 means that an operation is still open.
+    A tag describes how an operation ended: its outcome, node, timeline and error. Tag 0 means that it has not ended
+    yet.
     """
 
     functions: list[str]
@@ -105,7 +106,7 @@ def read_ops(folder: Path) -> Ops:
 
 
 def read_new(path: Path, batches: int = 0) -> tuple[Ops, int]:
-    """Return one worker's operations after skipping some batches, and the total number of batches.
+    """Return one worker's operations, except those in its first ``batches`` Arrow batches, and its batch count.
 
     To follow a growing recording, pass the returned count to the next call. Operations that are not yet in a
     batch are then returned again. Otherwise, this behaves like ``read_ops``, and also raises HistoryError.
@@ -220,7 +221,8 @@ def _filled(half: Half) -> int:
     """Return how many rows of a buffer half are in use, without touching the memory pages of most unused rows."""
     count = 256
     while True:
-        # Rows fill up in order, and invoke_ns is stored last.
+        # Rows are filled in order, and the writer sets a row's invoke_ns last. So the first row in which it is 0 is
+        # the first free row.
         free = np.flatnonzero(half.rows["invoke_ns"][:count] == 0)
         if len(free) or count >= len(half.rows):
             return int(free[0]) if len(free) else len(half.rows)
@@ -247,8 +249,9 @@ def _read(path: Path, skipped: int = 0) -> tuple[_Recording, int]:
         return _Recording(_names(path / NAMES_FILE), nothing, None), 0
     parts, generations = _steady_parts(path, tail)
     newest = max(generations[1:])
-    # Read no batches beyond the previous generation. A live writer may have flushed the newest half since it was
-    # copied, and its operations would then be counted twice.
+    # Each full half of the in-memory buffer is flushed to the file as one batch. Do not read a batch for the newest
+    # half. A live writer may have flushed that half since it was copied above, and its operations would then be
+    # counted twice.
     batches = _batches(path / OPS_FILE, newest - 1)
     if len(batches) < newest - 2:
         raise HistoryError(
@@ -269,7 +272,10 @@ def _read(path: Path, skipped: int = 0) -> tuple[_Recording, int]:
 
 
 def _batches(path: Path, count: int) -> list[CArray]:
-    """Return up to ``count`` complete batches of a stream. The rows of a truncated batch are still in the tail file."""
+    """Return up to ``count`` complete batches of an Arrow stream.
+
+    A truncated batch is ignored, because its rows are still in the worker's memory-mapped buffer.
+    """
     batches: list[CArray] = []
     if not path.exists():
         return batches

@@ -30,13 +30,13 @@ class Route(Protocol):
         ...
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
-        """Return a view of the route for each role, or () if the cluster lacks the route's proxies."""
+        """Describe how clients reach each role through this route, or return () if the cluster lacks its proxies."""
         ...
 
 
 @runtime_checkable
 class DelaysClients(Protocol):
-    """A route that may take a while to follow a new primary."""
+    """A route, such as a proxy, that may take a while to send clients to a new primary."""
 
     def delay(self, spec: ClusterSpec) -> OutageModel | None:
         """Return the downtime that the route's settings add, or None if the cluster's timing model covers it."""

@@ -30,10 +30,10 @@ def all_differences(rendered: Iterable[RenderedSettings]) -> list[SettingDiffere
 
 
 def rendered_cluster(spec: ClusterSpec, running: Collection[str]) -> list[RenderedSettings]:
-    """Return the settings that a lab gives to each of its programs.
+    """Return the settings that a lab gives to each of its programs, such as PostgreSQL or HAProxy.
 
     Args:
-        running: The names of the members that have a host. Other services are left out.
+        running: The names of the lab's hosts. A service that has no host is left out.
     """
     rendered = list(system(spec.system).rendered_settings(spec))
     for service in spec.services:

@@ -12,11 +12,15 @@ from outlast.systems._kept_probes import keeping_probes
 from outlast.systems.base import HasPrimary
 
 POLL_S: Final = 0.5
-"""The polling interval. It affects only when the fault is healed, because the clients measure the downtime."""
+"""The interval between checks for a new primary.
+
+A longer interval only delays the healing of the fault. It does not affect the measured downtime, which comes from the
+clients.
+"""
 ASK_EVERY_S: Final = 5.0
 """How often to query the cluster even if no new primary was observed, in seconds.
 
-This is needed because the observer does not see nodes that were added during the run.
+This is needed because the background observations of the nodes do not cover nodes that were added during the run.
 """
 
 Observed = Callable[[], Sequence[NodeObservation]]

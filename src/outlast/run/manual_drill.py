@@ -19,7 +19,7 @@ from outlast.timeout_scaling import scaled
 BY_HAND: Final = "by-hand"
 POLL_S: Final = 0.1
 SILENCE_S: Final = 2.0
-"""How long a node may not respond, or a workload get no acknowledgement, before it counts as failed."""
+"""How long a node can be unresponsive, or a workload go without an acknowledgement, before that counts as a failure."""
 STEADY_S: Final = 10.0
 """How long the cluster must be healthy again before the run ends, in seconds."""
 
@@ -48,7 +48,7 @@ def by_hand_drill(overrides: Sequence[str]) -> DrillSpec:
 
 
 class Bystander:
-    """Takes the place of the nemesis, but injects nothing and only watches for a failure.
+    """Replaces the fault injector in the by-hand drill. It injects nothing, and only watches for a failure.
 
     Attributes:
         records: A single fault record, which spans from the first sign of failure until the cluster is

@@ -1,4 +1,4 @@
-"""Snapshots of a lab for the page, and the log entries that describe their differences. This module does no I/O."""
+"""Snapshots of a lab for the web page, and log entries that describe the changes between them. There is no I/O here."""
 
 from __future__ import annotations
 
@@ -98,8 +98,8 @@ class LabSnapshot:
     def trouble(self) -> str:
         """A description of what is wrong, or "" if nothing is.
 
-        The nodes' own roles take precedence over ``missing``, because the nodes are polled more often than the
-        cluster manager.
+        A problem that shows in the nodes' own roles is preferred to the cluster's health message in ``missing``,
+        because the nodes are polled more often than the cluster manager.
         """
         primaries = [node.name for node in self.nodes if node.role == "primary"]
         silent = [node.name for node in self.nodes if node.role == "silent"]

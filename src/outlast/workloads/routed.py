@@ -23,18 +23,21 @@ if TYPE_CHECKING:
 
 
 class RoutedWorkload(Workload):
-    """A workload with asyncio clients. A subclass declares ``name``, ``route``, ``checkers`` and ``generator``.
+    """A workload whose asyncio clients speak a system's own protocol, such as Kafka's.
 
-    Its client and its final read come from the ``ClientFactory`` that a plugin lists as ``"NAME/KIND"``,
-    where KIND is the kind of the route. The client finds the route's DSN in ``config.dsn``. ``config.target``
-    holds a name for a topic or a key, which is different in each run.
+    A subclass declares ``name``, ``route``, ``checkers`` and ``generator``. A route is a way to reach the cluster.
+
+    A ``ClientFactory`` supplies the client, and the code that reads the data back after the run. A plugin registers
+    the factory as ``"NAME/KIND"``, where NAME is the workload's name and KIND is the kind of the route. The client
+    finds the route's DSN in ``config.dsn``. ``config.target`` holds a name for a topic or a key, which is different
+    in each run.
     """
 
     route: ClassVar[str]
     """The name of the route that the clients use, such as ``log-primary``. It must be in the cluster's ``routes()``."""
 
     def pinned_params(self, params: Mapping[str, Any], clients: int) -> Mapping[str, Any]:
-        """Return the parameters for a client that is pinned to a node.
+        """Return the parameters for a client that always connects to one node, instead of following the leader.
 
         Args:
             clients: The number of clients that follow the leader.
@@ -74,7 +77,7 @@ class RoutedWorkload(Workload):
 
     @staticmethod
     async def read_back(load: FinishedLoad) -> FinalRead:
-        """Read the values over the route, from the clients' host, and compare what the nodes hold."""
+        """Read the workload's data back after the run, from the clients' host, and compare what the nodes hold."""
         from outlast.workloads.routed_final_read import RoutedFinalRead
 
         host = load.cluster.lab.hosts[CLIENT_HOST]
@@ -103,7 +106,10 @@ def load_route(cluster: Cluster, workload: Routed) -> RouteView:
 def routed_configs(
     cluster: Cluster, workload: RoutedWorkload, spec: WorkloadSpec, base: WorkerConfig
 ) -> list[WorkerConfig]:
-    """Return the worker configurations of a routed workload. The final read uses the first configuration."""
+    """Return the configuration of a worker that follows the leader, plus one per node if clients are pinned to nodes.
+
+    The first configuration is also used to read the data back after the run.
+    """
     taken = load_route(cluster, workload)
     first = replace(
         base,

@@ -83,7 +83,7 @@ class Raft:
         self.progress: ProgressMap = {}
         self.config = Configuration()
         self.stores_heard = {self.id: settings.store} if settings.store else {}
-        """The store id that each node had when it last responded."""
+        """The id of the data directory that each node had when it last responded."""
         self.pending_config_index = 0
         self.uncommitted_bytes = 0
         self.reads = PendingReads()
@@ -101,7 +101,7 @@ class Raft:
         self.heartbeat_elapsed = 0
         self.election_timeout = settings.election_ticks
         self.snapshot_wanted = False
-        """Whether a follower needs a newer snapshot than the latest one. The caller takes one and clears this."""
+        """Whether a follower needs a newer snapshot than the latest one. The caller creates it and clears the flag."""
         self.counters = Counters()
 
         self.adopt(*self._restored(membership))

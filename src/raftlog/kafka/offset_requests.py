@@ -27,7 +27,10 @@ _DEBUGGER: Final = -2
 async def _up_to_date(
     broker: KafkaBroker, partitions: Iterable[tuple[str, int]], *, leader_only: bool = True
 ) -> set[Shard]:
-    """Do a linearizable read on the partitions' shards (thesis §6.4), and return the shards that succeeded."""
+    """Do a linearizable read on each shard (Raft group) that holds one of the partitions.
+
+    Return the shards on which the read succeeded. Source: Ongaro's Raft thesis, §6.4.
+    """
 
     async def confirm(shard: Shard) -> bool:
         return (shard.core.leads or not leader_only) and not (await ask(shard.ready_loop.read, 5.0)).error

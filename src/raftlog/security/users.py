@@ -120,8 +120,8 @@ class Users:
             self.by_name[name] = User(
                 name, PasswordHash.parse(table.password_hash), *acls, Acl.of({"*": table.cluster})
             )
-        # The secret for decoy salts is known only to those who can read the file, and is the same on every
-        # member.
+        # An unknown user name gets a fake salt that is derived from this secret. The secret is one of the password
+        # hashes, so only those who can read the file know it, and it is the same on every member.
         self._secret = min((user.password.data for user in self.by_name.values()), default=b"")
 
     def claimed(self, name: str) -> User:

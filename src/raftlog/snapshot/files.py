@@ -31,7 +31,7 @@ from raftlog.store.versions import Version
 
 _HEAD: Final = struct.Struct(">4sBI")
 HEAD_BYTES: Final = _HEAD.size
-"""The size of the header, whose checksum distinguishes one snapshot file from another."""
+"""The size of a snapshot file's header. The header includes the content's checksum, so it identifies the file."""
 _MAGIC: Final = b"RSNP"
 _CODECS: Final = {"none": 0, "gzip": 1, "zstd": 2}
 _DEPTH: Final = 3
@@ -41,7 +41,7 @@ A single call for the entire state would hold the GIL and block the event loop, 
 """
 _dumps, _loads = json.JSONEncoder(separators=(",", ":")).encode, json.JSONDecoder().raw_decode
 UNPACKED_MAX: Final = 1 << 30
-"""A limit on decompressed data, meant to keep invalid data from a bucket from exhausting memory.
+"""A limit on decompressed data, so that invalid data from object storage cannot exhaust memory.
 
 It applies only to zstd frames that do not declare their size.
 """
@@ -54,7 +54,7 @@ class Snapshot:
     Attributes:
         point: Its position in the log.
         state: The result of ``StateMachine.state()`` at that position.
-        version: The command version that the log required when the snapshot was taken.
+        version: The version of the command format that the Raft log required when the snapshot was taken.
     """
 
     point: SnapshotPoint

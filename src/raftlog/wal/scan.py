@@ -107,7 +107,8 @@ class Segment:
     Attributes:
         entries: For each shard, its entries and the offsets of their records.
         hard: The last hard state of each shard.
-        end: The offset at which the last complete part ends.
+        end: The offset just after the last intact STATE record, or after the header if there is none. A STATE record
+            completes one shard's part of a batch.
         torn: The size of the torn tail after ``end``, in bytes.
     """
 

@@ -37,7 +37,7 @@ _FAILED_QUERY: Final = Cause(
 
 @dataclass(frozen=True, slots=True)
 class CommitCounts:
-    """The numbers of a program's commits, by outcome.
+    """How many of a program's transactions were committed, were then lost, or have an uncertain outcome.
 
     Attributes:
         tables: The number of lost commits that wrote to each table, largest first.
@@ -79,7 +79,10 @@ def with_headline(finding: Finding, headline: str) -> Finding:
 
 @dataclass(frozen=True, slots=True)
 class ProgramLosses:
-    """Checks ``acked_lost`` for a program. The value is the larger of the lost commits and the missing IDs.
+    """Checks the data that a user's program lost against the limit ``acked_lost``.
+
+    The loss is the larger of two counts: the commits that did not survive, and the IDs that the program acknowledged
+    but the database lacks.
 
     Attributes:
         required: Whether the drill sets the limit explicitly and the program is the drill's only workload.
@@ -96,8 +99,9 @@ class ProgramLosses:
     def check(self, history: History, deadline: int) -> Finding:
         """Count the lost commits and the missing IDs.
 
-        If the program reported no IDs, the verdict is ``unknown`` when some commits were not observed, or when
-        the uncertain commits could take the losses over the limit.
+        A commit is *uncertain* if it was discarded and may have been acknowledged. If the program reported no IDs, a
+        loss within the limit is ``unknown`` instead of a pass in two cases: some commits may not have been observed,
+        or the uncertain commits could take the loss over the limit.
         """
         record = record_of(history, self.workload)
         counts, ids = CommitCounts.of(history, record), record.ids or IdComparison()
@@ -194,7 +198,7 @@ class ProgramSplitBrain:
     name: ClassVar[str] = "split_brain"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Return the finding of ``SplitBrain``, or one without a value if no commit was seen."""
+        """Run the ``SplitBrain`` check. If no commit was seen, return ``unknown`` if ``required``, or else a pass."""
         function = commit_function(self.workload)
         if acks_of(history, function).any():
             return SplitBrain(function, self.limit).check(history, deadline)

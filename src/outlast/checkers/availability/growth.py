@@ -31,8 +31,8 @@ from outlast.units import NS_PER_S
 SETTLED_SHARE: Final = 0.5
 """The initial fraction of the run that is warm-up and is excluded from the trend.
 
-The buffer of Outlast's history recorder reaches its full size after 50,000 operations, which takes 40 minutes at
-a soak's usual rate.
+Warm-up can be long. For example, the buffer in which Outlast records operations grows for the first 50,000
+operations, which take 40 minutes at the usual rate of ``outlast soak``.
 """
 SLOPE_LEAST_S: Final = 600.0
 """The shortest period from which a trend is computed. Over a shorter one, warm-up would look like growth."""

@@ -1,4 +1,4 @@
-"""Decides linearizability without a search for stacks in which each element is pushed once.
+"""Decides whether a stack is linearizable if each element is pushed only once. This case needs no search.
 
 An element whose push and pop overlap can be pushed and popped at the same instant, so it affects no other
 element. Each remaining element has an interval in which it is certainly on the stack, and elements whose
@@ -57,10 +57,11 @@ def lifo(model: Model, ops: Ops) -> Decision:
 
 
 def _before_empties(stays: Stays, key: int) -> list[int]:
-    """Assume that a stack's crashed pops removed the never-popped elements that were pushed before an "empty" result.
+    """Use a stack's crashed pops, whose outcome is unknown, to explain why a later pop returned "empty".
 
-    The earliest pops are assigned first. This updates ``stays.out_begin``, and returns the invocation times of
-    the crashed pops that remain unassigned.
+    An element that was pushed before that result, and that no pop returned, is assumed to have been removed by a
+    crashed pop. The earliest pops are assigned first. This updates ``stays.out_begin``, and returns the invocation
+    times of the crashed pops that remain unassigned.
     """
     ops = stays.ops
     pops = np.sort(ops.begin[stays.crashed[ops.key[stays.crashed] == key]])
@@ -75,7 +76,7 @@ def _before_empties(stays: Stays, key: int) -> list[int]:
 
 
 _Found = Iterator[tuple[int, Violation | None]]
-"""Pairs of an object's number and its violation. The violation is None if the test gave up on that object."""
+"""Pairs of a stack's number and its violation. The violation is None if the test gave up on that stack."""
 
 
 def _never_empty(stays: Stays) -> _Found:
@@ -90,7 +91,8 @@ def _without_bottom(stays: Stays, pops: dict[int, list[int]]) -> _Found:
     """Yield a violation for each pile (a group of overlapping elements) in which no element can be at the bottom.
 
     Args:
-        pops: For each object, the invocation times of the crashed pops that are still unassigned.
+        pops: For each stack, the invocation times of the pops with an unknown outcome that are not yet assumed to
+            have removed an element.
     """
     begin, end = stays.into_begin, stays.into_end
     out_begin, out_end = stays.out_begin, stays.out_end + (stays.out < 0)
@@ -112,8 +114,8 @@ def _without_bottom(stays: Stays, pops: dict[int, list[int]]) -> _Found:
             bottom = (begin[pile] < end[pile[0]]) & (out_end[pile] > reach[high - 1])
             key = int(stays.ops.key[stays.into[pile[0]]])
             if not bottom.any():
-                # The pile's first element may be buried under elements that were never popped. Assume that crashed
-                # pops removed those elements, and try again.
+                # The pile's first element may be buried under elements that were never popped. Assume that pops with
+                # an unknown outcome removed those elements, and try again.
                 missing = pile[out_begin[pile] == stays.ops.last[key]]
                 spare = pops.get(key, [])
                 count = min(

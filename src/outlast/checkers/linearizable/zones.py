@@ -1,4 +1,4 @@
-"""Decides linearizability without a search for registers in which each value is written once.
+"""Decides whether a register is linearizable if each value is written only once. This case needs no search.
 
 A value's operations are its write and its reads, and they are consecutive in any linearization. Value A must
 come before value B if some operation of A completes before some operation of B begins. The register is
@@ -33,7 +33,10 @@ from outlast.checkers.linearizable.sweep import sweep
 from outlast.history.op import I64, Mask, Ops
 
 SWEPT_OPS = 200
-"""The minimum number of operations for trying a sweep. For fewer, the search is faster than preparing the sweep."""
+"""The minimum number of operations on a register for trying ``sweep``, a fast heuristic that finds a valid order.
+
+With fewer operations, the full search is faster than preparing the sweep.
+"""
 
 _ROUNDS = 64
 """The maximum length of a chain of unacknowledged compare-and-sets that is traced back from an observed value."""
@@ -42,8 +45,9 @@ _ROUNDS = 64
 def zones(model: Model, ops: Ops) -> Decision:
     """Decide linearizability for each register whose writes all have distinct values that differ from the initial one.
 
-    This also decides long registers without compare-and-set, if a sweep finds a linearization. A crashed
-    write whose value was never seen can be ignored, because no operation depends on it.
+    A register with repeated values is decided too if it has many operations, none is a compare-and-set, and the
+    heuristic ``sweep`` finds a linearization. A write with an unknown outcome can be ignored if its value was never
+    seen, because no operation depends on it.
     """
     all_ops = intervals(model, ops)
     all_ops = all_ops.only(~ops.f_is("read")[all_ops.op] | (all_ops.acked & (all_ops.value >= 0)))
@@ -67,7 +71,7 @@ def judge_zones(ops: Intervals, reads: Mask, initial: int) -> tuple[Mask, Violat
     """Return the mask of the registers that are proved linearizable, and a violation or None.
 
     Args:
-        initial: The code of the registers' initial value.
+        initial: The registers' initial value, as its integer code in ``ops.values``.
     """
     registers = _Registers(ops, ops.cell(ops.value), ops.cell(ops.expected), ~reads)
     decided = np.ones(len(ops.first), dtype=np.bool_)
@@ -84,7 +88,7 @@ def judge_zones(ops: Intervals, reads: Mask, initial: int) -> tuple[Mask, Violat
 
 @dataclass(frozen=True, slots=True)
 class _Registers:
-    """The operations on all registers, with their values as cells (see ``Intervals.cell``).
+    """The operations on all registers. A *cell* is one integer that identifies both a register and a value.
 
     Attributes:
         cell: The cell of the value that each operation reads or writes.
@@ -101,7 +105,7 @@ class _Registers:
         return _Registers(self.ops.only(chosen), self.cell[chosen], self.before[chosen], self.writes[chosen])
 
     def seen(self, by: Mask) -> tuple[I64, I64]:
-        """Return which values were observed, and by which rows, as (cells, rows).
+        """Return two parallel arrays: the cell of each observed value, and the index of the operation that saw it.
 
         A value is observed if a read returns it, or if a compare-and-set in the mask ``by`` expects it.
         """
@@ -116,9 +120,11 @@ class _Registers:
         return unheard_of(self.ops, (cells[others], places[others]), self.cell, self.writes, ("saw", "wrote"))
 
     def needed(self) -> tuple[Mask, Mask]:
-        """Return two masks: the operations that must have taken effect, and those for which this is decided.
+        """Return two masks: the operations that must have taken effect, and those that were fully analysed.
 
-        A write with an unknown outcome must have taken effect if an operation that took effect saw its value.
+        A write with an unknown outcome must have taken effect if an operation that took effect saw its value. Such
+        dependencies are traced for at most ``_ROUNDS`` steps. If that is not enough, the remaining operations with an
+        unknown outcome are left out of the second mask.
         """
         keep = self.ops.acked.copy()
         settled = np.ones(len(self.ops), dtype=np.bool_)

@@ -40,7 +40,10 @@ from outlast.history.wording import plural
 _SEARCH_NODES = 400_000
 """The total number of nodes that the searches for one kind of cycle in one component may visit."""
 _LANDINGS = 64
-"""The limit on the nodes to try when an rw edge fans out through auxiliary nodes to many transactions."""
+"""The number of graph nodes beyond which the search stops expanding the targets of one rw edge.
+
+An edge can lead to an auxiliary node, which stands for many transactions.
+"""
 _WITNESSES = 3
 """How many example cycles of one kind to find in one component. The shortest is kept."""
 _DATA = WW | WR
@@ -82,7 +85,7 @@ class Cycles:
 
 
 def find_cycles(graph: Graph, deadline: int, shown: int) -> Cycles:
-    """Find the kinds of cycle in a graph, with up to ``shown`` witnesses of each.
+    """Find the kinds of cycle in a graph, with up to ``shown`` examples of each.
 
     This takes linear time if the graph is acyclic. Otherwise it stops at the deadline, in monotonic
     nanoseconds. A component that could not be classified in time is counted under the least severe kind that
@@ -117,8 +120,8 @@ def find_cycles(graph: Graph, deadline: int, shown: int) -> Cycles:
                     cycles.add(cycle, shown)
                     known |= implied_by(cycle.name) | {cycle.name}
                 elif cycle is None and base != "G-single":
-                    # The component proves that such a cycle or a worse one exists, although the bounded search
-                    # found no example.
+                    # The bounded search found no example. Count the cycle anyway: its edges form a strongly connected
+                    # component, which proves that such a cycle or a worse one exists.
                     cycles.counts[name] = cycles.counts.get(name, 0) + 1
                     known |= implied_by(name) | {name}
     return _at_least(cycles, inner, component, implied)
@@ -173,8 +176,9 @@ def _inside(graph: Graph, part: Graph, wanted: Mask) -> I64:
 def _nonadjacent(graph: Graph, extra: int) -> I64:
     """Return the rw edges that lie on a closed walk without two consecutive rw edges.
 
-    The search splits each node into two states. One state is reached by an rw edge, possibly followed by STEP
-    edges. The other state is reached by any other edge.
+    The search splits each node into two states. One state is reached by an rw edge, possibly followed by STEP edges,
+    which only continue a dependency through nodes that are not transactions. The other state is reached by any other
+    edge.
     """
     allowed = (graph.kind & ~np.uint8(_DATA | RW | extra | STEP)) == 0
     n = graph.n_nodes
@@ -305,7 +309,7 @@ def _adjacent_pair(adjacency: _Adjacency, u: int, v: int, label: int, extra: int
     """Return a cycle that begins with the rw edge u → v and another rw edge from v."""
     kinds = _DATA | RW | extra | STEP
     landing = [(v, [(v, label)])]
-    # Follow auxiliary nodes until a transaction is reached.
+    # Nodes numbered from n_txns up are not transactions. Follow their edges until a transaction is reached.
     while landing and landing[-1][0] >= adjacency.n_txns:
         node, way = landing.pop()
         landing += [
@@ -331,7 +335,7 @@ def _adjacent_pair(adjacency: _Adjacency, u: int, v: int, label: int, extra: int
 
 
 def _named(adjacency: _Adjacency, start: int, way: list[tuple[int, int]]) -> CycleWitness | None:
-    """Classify the cycle that follows the path ``way`` from ``start``, omitting auxiliary nodes.
+    """Classify the cycle that follows the path ``way`` from ``start``, omitting nodes that are not transactions.
 
     Return None if the path is not a simple cycle.
     """

@@ -332,7 +332,11 @@ def _review_only(sources: tuple[str, ...], options: AssessOptions) -> int:
 
 
 def _first_review(sources: tuple[str, ...], options: AssessOptions) -> tuple[ReviewItem, ...] | None:
-    """Review the files before any lab starts, print the problems and return them. None if there are no such files."""
+    """Review the configuration files before any lab starts, and return the problems found.
+
+    The problems are also printed, except with ``--dry-run``. Return None if the sources do not describe a cluster
+    through configuration files or manifests.
+    """
     if STANDARD_STREAM in (*sources, options.sarif_file):
         raise ConfigError("- works only with --review-only", hint="use a file instead")
     review = review_for_lab(

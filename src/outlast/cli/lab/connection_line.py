@@ -12,7 +12,9 @@ _SERVERS = ("primary", "standby", "read-only")
 
 
 def connection_lines(cluster: Cluster, view: ClusterView) -> list[str]:
-    """Return lines that show how to connect to the primary and where the passwords are, or [] without PostgreSQL.
+    """Return lines that show how to connect to the primary and how to get the passwords.
+
+    The result is empty if the lab has no PostgreSQL server with a published port.
 
     libpq tries the published ports until it finds a server that accepts writes, so the command still works
     after a failover.

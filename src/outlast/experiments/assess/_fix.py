@@ -82,7 +82,7 @@ class FixRound:
 
 
 def listed(cases: Sequence[FailureCase]) -> list[FailureCase]:
-    """Return the cases of the standard failure list, leaving out those that the simulation proposed.
+    """Return the cases that test a standard failure, leaving out the extra failures that the simulation proposed.
 
     Only the standard failures decide the verdict.
     """
@@ -104,9 +104,9 @@ def cannot_start(cases: Sequence[FailureCase]) -> bool:
 
 
 def rounds_of(cases: Sequence[FailureCase]) -> list[FixRound]:
-    """Return the fix rounds that the findings so far call for.
+    """Return the rounds of testing that the findings so far call for. Each round tests one proposed change.
 
-    As a side effect, record the last round's change in each standard case.
+    As a side effect, record the last round's change in each case, except the cases that the simulation proposed.
     """
     if not (before := listed(cases)):
         return []
@@ -140,7 +140,8 @@ def obsolete(cases: Sequence[FailureCase]) -> list[Trial]:
 def _came_first(finding: Confirmed) -> bool:
     """Return whether a finding appeared no later than the first conclusive run of its failure.
 
-    A finding that appears only in a repeat is tested against the current change, and does not start a new round.
+    A finding that appears only when the failure is repeated is tested against the change that is already proposed. It
+    does not start a new round of testing with another change.
     """
     runs = finding.case.first.outcomes
     return finding.kind in next(run for run in runs if finding.kind in run.found or not run.gap).found
@@ -161,8 +162,9 @@ def _proposals(
     served: list[tuple[Confirmed, Remedy]] = []
     chosen = [(kind, part) for (_, kind), part in parts.items()]
     for finding in sorted(findings, key=lambda finding: (SEVERITY[finding.kind], -len(finding.candidates()))):
-        # A finding whose cause was not identified has fewer candidate remedies. If a remedy was already chosen for
-        # a finding of the same kind that has all of those candidates, reuse that remedy.
+        # A finding whose cause was not identified has fewer candidate remedies. Look for an earlier finding of the
+        # same kind whose candidates include all of this finding's. If there is one, reuse the remedy that was chosen
+        # for it.
         shared = [part for other, part in served if other.kind is finding.kind and _has_fewer(finding, other)]
         for candidate in shared[:1] or finding.candidates():
             if candidate._erases_data and lead._corrections and not tried:
@@ -173,7 +175,8 @@ def _proposals(
             is_new = not any(candidate.settings.items() <= earlier.items() for earlier in tried)
             if is_new and isinstance(lead.trial_with({**settings, **added, **own}), Trial):
                 if candidate not in finding.candidates() and finding.symptom.causes:
-                    # The reused remedy does not address this finding's cause, so it gets no credit for it.
+                    # The reused remedy does not address this finding's cause, so do not list it as this finding's
+                    # fix.
                     yield finding, Remedy({}, "")
                     break
                 adds_cost = own == candidate.settings or own.keys() - added.keys()
@@ -212,7 +215,8 @@ def _has_fewer(finding: Confirmed, other: Confirmed) -> bool:
 def _extended(change: Remedy, part: Remedy) -> Remedy:
     """Merge two remedies.
 
-    The cost text of ``change`` is dropped if ``part`` replaces all its settings and has a cost.
+    Their ``cost`` texts, which describe what the user gives up, are joined. The text of ``change`` is dropped if
+    ``part`` overrides every setting in ``change`` and has a text of its own.
     """
     is_superseded = change.settings.keys() <= part.settings.keys()
     costs = [part.cost] if is_superseded and part.cost else [change.cost, part.cost]

@@ -39,9 +39,9 @@ class NetBlackhole(LinkFault):
         return CUT
 
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
-        """Connect from the link's destination to its source.
+        """Verify the fault by connecting from the link's destination to its source, whose replies should be dropped.
 
-        The handshake must succeed, but no response may arrive.
+        The fault has taken effect if the handshake succeeds and no response arrives.
         """
         conversation = await cluster.lab.net.converse(
             link.destination, link.source, patience_ms=_PATIENCE_MS, port=link.port

@@ -18,12 +18,13 @@ class FormatDefinition:
     Attributes:
         name: The format's name in the plugin's ``formats``.
         read_text: The reader of a text format. It takes a stream and the name of the file.
-        read_path: The reader of any other format. It takes a file or directory, and the model against which
-            the history will be checked.
+        read_path: The reader of any other format. It takes a file or directory, and the name of the checker's model
+            (such as a register) against which the history will be checked.
         model: The model that the format is designed for, if there is one.
-        begins: A function that returns whether the beginning of a text is in this format. The built-in formats
-            are tried first.
-        marker: A glob pattern that matches a file in every directory of this format.
+        begins: A function for detecting the format. It takes the beginning of a text, and returns whether the text is
+            in this format. The built-in formats are tried first.
+        marker: For a format that is stored as a directory, a glob pattern for a file that every such directory
+            contains.
         rank: The format's position in listings, lowest first.
     """
 

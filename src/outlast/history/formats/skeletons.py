@@ -23,7 +23,7 @@ NUMBER: Final = b"\xff"
 RUN: Final = b"\xfe"
 """The marker byte that replaces a *run*: three or more integers that fill a pair of square brackets."""
 FLOAT: Final = b"\xfd"
-"""The marker byte that replaces a float with three or more decimals, such as a time in seconds.
+"""The marker byte that replaces a float with three or more decimal places, such as a time in seconds.
 
 The value is discarded.
 """
@@ -31,10 +31,10 @@ The value is discarded.
 _PAD: Final = b"_" * 24
 """Padding for both ends of a text, so that reading before and after a number needs no bounds check."""
 _DIGITS_MAX: Final = 19
-"""The maximum number of digits of an integer that is extracted into a slot.
+"""The maximum number of digits of an integer that is extracted from the text.
 
-A number of this length is extracted only if it is below 4·10¹⁸. That covers nanoseconds since 1970, and fits
-every column.
+A number of this length is extracted only if it is below 4·10¹⁸. That is enough for a timestamp in nanoseconds since
+1970, and fits in an int64.
 """
 _LINE_END: Final = re.compile(rb"\}(?=[ \t,]*(?:;|\n[\s,]*[{#;]))")
 _RECORD_END: Final = re.compile(rb"\}(?=[\s,]*[{#;])")
@@ -70,8 +70,8 @@ class Skeletons:
             left out.
         slots: The integer in each slot, in order. For a *run*, which is a bracketed list of integers, this is the
             run's number in the table of runs.
-        removed: How many bytes shorter the skeletons are than the text, up to each slot. It has one more
-            entry than ``slots``.
+        removed: For each slot, the number of bytes that were removed from the text before it. One extra entry at the
+            end has the total.
     """
 
     records: list[bytes]
@@ -83,7 +83,8 @@ def skeletons(text: bytes, runs: dict[bytes, int], *, is_json: bool) -> Skeleton
     """Split a UTF-8 text into its integers and the remaining text of each record. O(length).
 
     Args:
-        runs: The number of each *run* (a bracketed list of integers), by its text. New runs are added to it.
+        runs: A table that maps the text of each *run* (a bracketed list of integers) to a serial number. New runs are
+            added to the table.
     """
     padded = _PAD + text + _PAD
     data = np.frombuffer(padded, dtype=np.uint8)

@@ -29,12 +29,12 @@ class Bandwidth:
     def __init__(self, route: RtNetlink) -> None:
         self._route = route
         self._classes: dict[int, dict[int, TrafficClass]] = {}
-        # When each draining class may be removed, in monotonic seconds, by device index and class minor
-        # number.
+        # The class of a healed delay is kept until its queued packets have left. This is the time at which each such
+        # class may be removed, in monotonic seconds, by device index and class minor number.
         self._drained_at: dict[tuple[int, int], float] = {}
 
     def make(self, classes: Sequence[TrafficClass], ports: Mapping[str, int]) -> None:
-        """Add and remove classes so that the devices have exactly these, plus any that are still draining.
+        """Make the devices' HTB classes match ``classes``, but keep old delay classes that may still hold packets.
 
         Args:
             ports: The index of the device to use for each destination address. Classes for other destinations

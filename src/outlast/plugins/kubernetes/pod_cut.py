@@ -34,16 +34,19 @@ _API_SERVICE: Final = (
 
 
 class PodCut(EphemeralFault):
-    """net_partition and net_blackhole. They are verified by probing connections that worked just before."""
+    """Implements net_partition and net_blackhole for a pod.
+
+    To verify the fault, it probes connections that worked just before the injection.
+    """
 
     probe_s = 2.0
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
-        """Reject the kinds of partition that would block traffic between hosts other than the targets."""
+        """Reject kinds of partition that would block traffic between two hosts of which neither is a target."""
         cut_rules(cluster, Injection(self.name, targets, params), (DCS,))
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
-        """Look up the constant addresses and validate the pods' addresses, then start the agents."""
+        """Look up the fixed addresses, validate the pods' addresses, and start Outlast's agent in the pods."""
         await self._peers()
         await self._check_addresses()
         await super().set_up(cluster, on, params)
@@ -97,7 +100,7 @@ class PodCut(EphemeralFault):
     async def _follow(
         self, held: HeldFault, action: MachineAction, injection: Injection, links: Sequence[PodLink]
     ) -> None:
-        """Replace the table whenever a peer's address changes."""
+        """Replace the pod's nftables table whenever a peer's address changes."""
         while held.agent.is_connected:
             await asyncio.sleep(POLL_S)
             try:
@@ -147,7 +150,8 @@ class PodCut(EphemeralFault):
     async def _operator_addresses(self) -> list[str]:
         """Return the addresses of CloudNativePG's operator.
 
-        A partition must block them too, because the operator does not fail over while it reaches a healthy primary.
+        A partition must block these addresses too, because the operator does not fail over as long as it can reach a
+        healthy primary.
         """
         if self.cluster.section.operator != "cloudnative-pg":
             return []
@@ -180,7 +184,7 @@ class PodCut(EphemeralFault):
                 hint="list the address that the pods use for each DCS member, for example `dcs: [10.96.0.5:2379]`",
             )
         if self.agents.knows_streaming:
-            return  # the check opens new connections, which would delay the fault
+            return  # the check below has passed before; repeating it opens connections and delays the fault
         streaming = {
             address for address in await streaming_addresses(self.cluster) if not address.startswith("127.")
         }
@@ -193,9 +197,10 @@ class PodCut(EphemeralFault):
 
 
 def _probes(links: Sequence[PodLink]) -> dict[str, Any]:
-    """Return the arguments of ``remote_agent.knock`` by peer.
+    """Return, for each peer, the arguments with which ``remote_agent.knock`` probes the peer's TCP port.
 
-    If the rules drop only data, PostgreSQL peers are preferred, because only they reply to a request for data.
+    If the rules drop only data and let connections open, a probe must send a request and wait for the reply. Only
+    PostgreSQL answers that request, so the other peers are left out if there is a PostgreSQL peer.
     """
     probes = {
         link.peer: {

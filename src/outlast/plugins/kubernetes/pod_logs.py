@@ -92,7 +92,8 @@ class PodLogs:
             if status["name"] != name:
                 continue
             previous = ((status.get("lastState") or {}).get("terminated") or {}).get("containerID")
-            # While a container waits to be restarted, its last run is still the current one.
+            # While a container waits to be restarted, ``lastState`` and ``containerID`` name the same run. Yield that
+            # run only once, as the current one.
             if previous and previous != status.get("containerID"):
                 yield ContainerRun(previous, pod.name, name, is_previous=True)
             if status.get("containerID"):
@@ -133,7 +134,8 @@ class PodLogs:
                 file.add(lines)
                 with contextlib.suppress(IndexError, ValueError):
                     last = datetime.fromisoformat(lines[-1].partition(b" ")[0].decode()).isoformat()
-                await asyncio.sleep(0)  # a full buffer would otherwise keep the relay waiting
+                # read() does not yield while data is buffered, so give the event loop's other tasks a turn.
+                await asyncio.sleep(0)
             file.add([pending])
             printed = (await process.stderr.read()).decode(errors="replace")
             return last, printed if await process.wait() else ""

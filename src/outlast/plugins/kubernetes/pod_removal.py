@@ -1,4 +1,7 @@
-"""Deletes or evicts one pod, and verifies that it has stopped. Requests name the UID, so they spare a replacement."""
+"""Deletes or evicts one pod, and verifies that it has stopped.
+
+Each request includes the pod's UID, so it cannot remove a newer pod with the same name.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,8 @@ if TYPE_CHECKING:
 EVICT_AGAIN_S: Final = 5.0
 """The seconds between eviction attempts, the same as in ``kubectl drain``.
 
-A shorter interval would add downtime: an eviction that comes before CloudNativePG's switchover causes a smart shutdown.
+A shorter interval would add downtime. If the primary is evicted before CloudNativePG has switched over, PostgreSQL
+does a smart shutdown, which waits for its clients to disconnect.
 """
 CONNECT_TIMEOUT_S: Final = 2.0
 _PROTOCOL_3: Final = 3 << 16
@@ -36,7 +40,7 @@ class BudgetError(HostError):
 
 
 class _RefusedError(UnavailableError):
-    """A fault is not allowed. After the workload has started, this must not cause the run to be skipped."""
+    """The error for a fault that is not allowed. If the workload has already started, a suite must not skip the run."""
 
     is_skippable = False
 
@@ -46,7 +50,7 @@ class Victim:
     """A pod to remove.
 
     Attributes:
-        node: The pod's node name in Outlast.
+        node: Outlast's name for the database node that runs in the pod.
         machine: The Kubernetes node that the pod runs on.
         grace_s: The pod's termination grace period.
     """
@@ -59,7 +63,7 @@ class Victim:
 
     @classmethod
     def of(cls, node: str, pod: Pod) -> Victim:
-        """Create a Victim from a pod. Raises HostError if it is not running or would not return under its name."""
+        """Create a Victim. Raises HostError if the pod is not running or would not be recreated with the same name."""
         if pod.terminating or pod.phase != "Running":
             raise HostError(f"the pod {pod.name} is {'Terminating' if pod.terminating else pod.phase}")
         owners = pod.document["metadata"].get("ownerReferences") or ()
@@ -140,16 +144,14 @@ async def removal_evidence(cluster: KubernetesCluster, victim: Victim) -> tuple[
 
 async def _refuses_connections(cluster: KubernetesCluster, victim: Victim) -> bool:
     """Probe the terminating pod's last address, which the cluster's normal connections no longer use."""
-    from outlast.plugins.kubernetes.link import (
-        LOOPBACK,
-        Destination,
-    )  # lazy: listing the faults must not load the database driver
+    # Imported here, because listing the faults must not load the database driver.
+    from outlast.plugins.kubernetes.link import LOOPBACK, Destination
 
     attached = cluster.attached
     destination = Destination("terminating pod", victim.pod, attached.node(victim.node).port)
     try:
         await cluster.link.open([destination])
-    except UnavailableError:  # the run reports a lost relay
+    except UnavailableError:  # the relay pod that carries connections is gone; that is reported elsewhere
         return False
     return await refuses_sessions(LOOPBACK, cluster.link.port(destination), attached.user, attached.database)
 
@@ -192,7 +194,7 @@ async def _request(kubectl: Kubectl, victim: Victim, verb: str, path: str, body:
 
 
 async def _budget_of(kubectl: Kubectl, victim: Victim) -> tuple[str, bool]:
-    """Describe the PodDisruptionBudget that selects a pod, and return whether it is known to require all its pods."""
+    """Return a description of the pod's PodDisruptionBudget, and whether that budget is known to allow no eviction."""
     with contextlib.suppress(KubectlError):
         labels = Pod.of(await kubectl.get("pod", victim.pod)).labels
         for budget in await kubectl.items("poddisruptionbudgets"):

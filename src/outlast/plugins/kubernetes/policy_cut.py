@@ -1,4 +1,4 @@
-"""A partition by NetworkPolicy, for a user who may not add ephemeral containers."""
+"""Partitions a pod from its peers with a NetworkPolicy, for a user who is not allowed to add ephemeral containers."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ _ISOLATE: Final = {"kind": "isolate", "clients": "none", "peers": "all"}
 
 
 def pod_partition(kind: Fault, cluster: KubernetesCluster) -> Fault:
-    """Return the partition fault. It uses an ephemeral container if that is accepted, otherwise a NetworkPolicy."""
+    """Return the partition fault. It uses a NetworkPolicy if Kubernetes has rejected ephemeral containers."""
     refusal = cluster.ephemeral.refusals.get(ContainerUse.NETWORK)
     return PodCut(kind, cluster) if refusal is None else PolicyCut(kind, cluster, refusal)
 
@@ -60,7 +60,10 @@ class PolicyCut(Fault):
         self._kubectl, self._state = cluster.kubectl, cluster.ephemeral.policies
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Return why neither a container nor a policy can be used. This is None until the probe has run."""
+        """Return why neither an ephemeral container nor a NetworkPolicy can be used, or None.
+
+        The result is always None until ``set_up`` has tested whether policies work.
+        """
         return self._refused(self._state.problem).message if self._state.problem else None
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
@@ -69,7 +72,7 @@ class PolicyCut(Fault):
             raise self._refused("it can only isolate a pod from all peers")
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
-        """Run the probe once per command. Raises UnavailableError if policies cannot be used."""
+        """Test whether NetworkPolicies work, unless that is already known. Raises UnavailableError if they do not."""
         if not self._state.problem and self._state.witness is None:
             try:
                 self._state.problem = await self._probe()
@@ -109,7 +112,7 @@ class PolicyCut(Fault):
             await asyncio.sleep(KNOCK_S / 5)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Verify that the witness pod can no longer reach the targets."""
+        """Verify that the targets are unreachable from Outlast's probe pod, which the policies block like a peer."""
         if reached := await self._reached(injection, scaled(KNOCK_S)):
             return Effect(
                 False,
@@ -133,7 +136,10 @@ class PolicyCut(Fault):
         return UnavailableError(f"{self._refusal}. A NetworkPolicy cannot be used instead: {problem}")
 
     def _own_label(self, target: str, pods: Mapping[str, Pod]) -> str:
-        """Return the key of a label whose value is the pod's name. It is unique and survives the pod's replacement."""
+        """Return the key of a label whose value on every pod is that pod's name.
+
+        Such a label selects exactly one pod, and still selects it after the pod is recreated.
+        """
         if target not in pods or len(pods) < len(self._cluster.attached.nodes):
             raise HostError("a pod is missing, so the NetworkPolicy cannot select it")
         for key in pods[target].labels:
@@ -152,7 +158,10 @@ class PolicyCut(Fault):
         return await answering(self._state.witness[1], ways, timeout_s)
 
     async def _probe(self) -> str:
-        """Test whether policies work. If so, start the witness pod and return "". Otherwise return the reason."""
+        """Test whether NetworkPolicies cut open connections. Return "" if they do, or else why they cannot be used.
+
+        On success, one test pod is kept running as the ``witness``, from which partitions are verified later.
+        """
         if others := await self._kubectl.items("networkpolicies"):
             return (
                 f"the namespace already has the policy {others[0]['metadata']['name']}, and a new policy cannot deny "
@@ -179,7 +188,7 @@ class PolicyCut(Fault):
         return ""
 
     async def _create_pod(self, stack: contextlib.AsyncExitStack) -> str:
-        """Create a pod like the relay's that runs the echo server. It is deleted when the stack is closed."""
+        """Create a test pod that runs an echo server, and return its name. Closing ``stack`` deletes the pod."""
         name = f"outlast-probe-{secrets.token_hex(4)}"
         document = relay_manifest(name, await self._cluster.relay_plan())
         document["metadata"]["labels"] = {**document["metadata"]["labels"], PROBE_LABEL: name}

@@ -60,7 +60,8 @@ class PatroniCluster(PatroniServers):
             )
         if target == leader:
             raise ClusterError(f"{target} is already the primary")
-        with contextlib.suppress(ClusterError):  # on a timeout, Patroni's refusal gives the reason
+        # If this wait times out, request the switchover anyway: Patroni's refusal then explains the problem.
+        with contextlib.suppress(ClusterError):
             await wait_for(self._sync_unknown, SYNC_TIMEOUT_S, "Patroni to record its synchronous standby")
         await self._ask_to_move(leader, "switchover", leader=leader, candidate=target)
         return await self._new_leader(leader)
@@ -211,7 +212,10 @@ class PatroniCluster(PatroniServers):
         )
 
     async def configure(self, change: settings.Document) -> None:
-        """Patch the dynamic configuration of every site. Raises ClusterError if no node of a site accepts it."""
+        """Patch Patroni's dynamic configuration in the main cluster, and in the standby cluster if there is one.
+
+        Raises ClusterError if no node of one of these clusters accepts the change.
+        """
         for site in sites(self.spec):
             await self._configure(site, change)
 
@@ -293,9 +297,8 @@ class PatroniCluster(PatroniServers):
 
     async def remove_node(self, node: str) -> None:
         """Shut a node down cleanly, and delete its host, its member key and its replication slots."""
-        from patroni.dcs import (
-            slot_name_from_member_name,  # imported lazily: most commands do not need Patroni
-        )
+        # Imported here, because most commands do not need Patroni.
+        from patroni.dcs import slot_name_from_member_name
 
         spec, site = self.spec, site_of(self.spec, node)
         left = [other for other in spec.nodes if other.name != node]

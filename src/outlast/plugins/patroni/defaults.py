@@ -56,7 +56,7 @@ PATRONI: Final = DefaultsTable(
     r"|(bootstrap|postgresql)\.pgbackrest\..*",
 )
 SERVER_DEFAULTS: Final = {"wal_log_hints": "on", "wal_keep_size": "128MB"}
-"""The PostgreSQL defaults that Patroni overrides."""
+"""Patroni's own defaults for PostgreSQL parameters, where they differ from PostgreSQL's."""
 
 
 def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:

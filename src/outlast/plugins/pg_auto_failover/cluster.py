@@ -39,7 +39,7 @@ NUDGE_S: Final = 1.0
 
 
 class PgAutoFailoverCluster(PgAutoFailoverServers):
-    """A pg_auto_failover cluster, with the operations that its monitor and keepers offer."""
+    """A pg_auto_failover cluster, with the operations that its monitor and its keepers (pg_autoctl) offer."""
 
     # leadership
 

@@ -47,9 +47,8 @@ class PgAutoFailoverContainers:
         )
         words = " ".join([container.labels, *container.env, *container.env.values()])
         found = container.find(r"\bpg_autoctl\b")
-        joins = not found and "autoctl_node" in (
-            container.option("monitor") or ""
-        )  # a --monitor option shows that the image's entrypoint runs pg_autoctl
+        # A --monitor option shows that the image's entrypoint runs pg_autoctl.
+        joins = not found and "autoctl_node" in (container.option("monitor") or "")
         if not (found or joins or is_addressed or _NAME.search(words)):
             return None
         at = found.at if found else container.at
@@ -70,7 +69,7 @@ class PgAutoFailoverContainers:
         return ContainerRole(MANAGED + 1, at, cluster=str(cluster), name=container.name if joins else "")
 
     def read(self, cluster: ContainerCluster, draft: Draft) -> None:
-        """Add the priorities, the synchronous mode, the server parameters and the timeouts to the draft."""
+        """Import the node priorities, the synchronous mode, the server parameters and the timeouts into ``draft``."""
         for container, nodes in cluster.nodes.items():
             priority = _setting(container, "candidate-priority", "PG_AUTOCTL_CANDIDATE_PRIORITY")
             if priority and not (re.fullmatch("[0-9]{1,3}", priority) and int(priority) <= 100):

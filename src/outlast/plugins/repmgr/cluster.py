@@ -44,7 +44,7 @@ class RepmgrStatus:
 
 
 class RepmgrCluster(pg.OperableServers):
-    """A repmgr cluster, with or without a witness."""
+    """A repmgr cluster, with or without a repmgr witness server."""
 
     _config_files = (*pg.OperableServers._config_files, "*.conf")
 
@@ -54,7 +54,7 @@ class RepmgrCluster(pg.OperableServers):
         return settings.outage_model(self.spec)
 
     def member(self, name: str) -> RepmgrMember:
-        """Return a node or the witness."""
+        """Return the member with this name, which is a database node or repmgr's witness server."""
         return RepmgrMember(
             pg.PostgresServer(
                 self.lab.hosts[name], settings.find(self.spec.version, pg.postgres_origin(self.spec))
@@ -179,9 +179,10 @@ class RepmgrCluster(pg.OperableServers):
             await self._rejoin(node, primary)
 
     async def _start_primary(self, node: str) -> bool:
-        """Start a node that has a primary's data directory, as a standby if it has been replaced.
+        """Start a node that has a primary's data directory, as a standby if another node has become the primary.
 
-        Return whether it is running. It stays stopped if it has been replaced but cannot rejoin yet.
+        Return whether the node is running. It stays stopped if it has been replaced as the primary but cannot rejoin
+        yet.
         """
         member = self.member(node)
         primary = await self.primary()

@@ -28,7 +28,7 @@ class StreamingFailures(FailureCatalog):
         return (replace(failure, assumes=SIMULATED_OPERATOR) for failure in super().failures())
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Yield the untested items, starting with the response time of a human operator."""
+        """Yield what the assessment does not test, starting with the response time of a human operator."""
         yield UntestedItem(
             "Operator response time",
             "this cluster has no automatic failover; Outlast promotes a standby within seconds, so add your own "

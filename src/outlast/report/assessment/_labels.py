@@ -19,13 +19,16 @@ FINDING_TITLES: Final = {
 
 
 def is_simulated(finding: AssessedFinding, assessment: Assessment) -> bool:
-    """Return whether a finding comes from the simulation or from a drill that it proposed."""
+    """Return whether a finding originates in the simulation and is either only suspected or marked as accepted.
+
+    An accepted finding originates in the simulation if the simulation proposed the failure that produced it.
+    """
     proposed = [failure.title for failure in assessment.tested if failure.origin == "simulation"]
     return finding.status == "suspected" or (finding.accepted and finding.failure in proposed)
 
 
 def verdict_label(assessment: Assessment) -> str:
-    """Return the verdict's label. A pass of only a subset of the failures is labelled PARTIAL instead of PASS."""
+    """Return the verdict's label. It is PARTIAL if only some failures were selected for testing, and they passed."""
     if tested_failures_passed(assessment) and assessment.not_selected:
         return "PARTIAL"
     return assessment.verdict.upper()

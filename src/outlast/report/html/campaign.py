@@ -1,4 +1,7 @@
-"""The HTML page of a campaign: each cell's failure rate and downtime on shared scales, and the kinds of failure."""
+"""The HTML page of a campaign, which repeats a drill for several groups of settings (cells).
+
+The page shows each cell's failure rate and downtime on shared scales, and the kinds of failure.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ class Strip:
 
 @dataclass(frozen=True, slots=True)
 class CampaignRow:
-    """One cell's row on the page.
+    """The page's row for one cell, which is a group of runs with the same settings.
 
     Attributes:
         words: The text of each column, as in the terminal's table.

@@ -39,7 +39,7 @@ class KubernetesInPlace(InPlace, KubernetesPlace):
 
     @classmethod
     async def read(cls, cluster: AttachedCluster, request: PlaceRequest) -> RunningDeployment:
-        """Read CloudNativePG's resources, or else the settings that the servers report."""
+        """Read the cluster's configuration from CloudNativePG's resources or, for other clusters, from the servers."""
         assert isinstance(cluster, KubernetesCluster)
         await cluster.check_access()
         has_pooler = bool(await pooler_pods(cluster))
@@ -69,7 +69,10 @@ class KubernetesInPlace(InPlace, KubernetesPlace):
         )
 
     def obstacle(self, failure: FailureMode) -> str:
-        """Return why a failure cannot run here, or "". A fault beyond the namespace must be allowed by name."""
+        """Return why a failure cannot be tested on this cluster, or "" if it can.
+
+        A fault that affects anything outside the namespace runs only if the user named it in ``--allow faults=``.
+        """
         cluster = self.cluster()
         if len(cluster.spec.nodes) == 1:
             return "no standby could take over from your only instance; assess a copy with --kubernetes"

@@ -1,4 +1,4 @@
-"""The running copy of a manifest: a dedicated namespace, and an attached lab with the same name."""
+"""Runs a temporary copy of the user's CloudNativePG cluster in a new namespace, and attaches Outlast to the copy."""
 
 from __future__ import annotations
 
@@ -37,10 +37,12 @@ _POD_SECURITY: Final = {"pod-security.kubernetes.io/enforce": "privileged"}
 
 
 class ScratchCopy:
-    """Creates and removes the namespace of one copy. If Outlast is killed, the janitor process removes it.
+    """Creates and removes a temporary copy of the user's cluster, in a namespace of its own.
+
+    If Outlast is killed, a separate clean-up process (the janitor) deletes the namespace.
 
     Args:
-        options: The options for ``outlast attach``, including the context.
+        options: The options for ``outlast attach``, including the kubectl context.
         grants: The ``--allow`` values for the faults that affect more than the namespace.
     """
 
@@ -64,7 +66,8 @@ class ScratchCopy:
         try:
             await self._kubectl.create({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
         except KubectlError as error:
-            if error.failure in (KubectlFailure.FORBIDDEN, KubectlFailure.CONFLICT):  # not our namespace
+            if error.failure in (KubectlFailure.FORBIDDEN, KubectlFailure.CONFLICT):
+                # Outlast did not create the namespace, so the clean-up must not delete it.
                 self._dismiss_janitor()
             raise
         for resource in (manifest.cluster, *manifest.poolers):
@@ -129,7 +132,10 @@ class ScratchCopy:
         await self._kubectl.run("apply", "--filename=-", *options, stdin=listed, timeout_s=_APPLY_TIMEOUT_S)
 
     async def _release_volumes(self) -> list[str]:
-        """Set the reclaim policy of the copy's new volumes to Delete, and return the names of those volumes."""
+        """Set the reclaim policy to Delete on the volumes provisioned for the copy, and return their names.
+
+        A volume that the user may not patch gets a warning, and is not returned.
+        """
         released = []
         for claim in await self._kubectl.items("persistentvolumeclaims"):
             name = dig(claim, "spec.volumeName")

@@ -21,7 +21,10 @@ _JOURNAL: Final = "/dev/shm"
 
 @contextlib.asynccontextmanager
 async def node_agent(kubectl: Kubectl, relay: RelayPlan, machine: str) -> AsyncIterator[CarriedAgent]:
-    """Start a pod with the agent on a node, and remove both after a with block. Raises UnavailableError, HostError."""
+    """Run Outlast's agent in a new pod on the Kubernetes node ``machine``, and yield a connection to the agent.
+
+    The pod is deleted when the ``with`` block ends. Raises UnavailableError or HostError.
+    """
     name = f"{RELAY_LABEL}-node-{secrets.token_hex(4)}"
     deletion = ("delete", "pod", name, "--ignore-not-found", "--wait=false")
     undo = janitor.register(f"delete the pod {name}", kubectl.argv(*deletion))
@@ -34,13 +37,16 @@ async def node_agent(kubectl: Kubectl, relay: RelayPlan, machine: str) -> AsyncI
         finally:
             await agent.close()
     finally:
-        with contextlib.suppress(KubectlError):  # the janitor tries again
+        with contextlib.suppress(KubectlError):  # on failure, the clean-up process (janitor) tries again
             await kubectl.run(*deletion)
             undo.dismiss()
 
 
 def _manifest(name: str, relay: RelayPlan, machine: str) -> dict[str, Any]:
-    """Return a relay pod that may filter the node's packets. Like a relay, it exits once it is unused."""
+    """Return the manifest of a pod that is allowed to filter the node's packets.
+
+    It is based on the manifest of Outlast's relay pod, and like that pod it exits once it is no longer used.
+    """
     pod = relay_manifest(name, replace(relay, never_on=(), only_on=()))
     spec = pod["spec"]
     del spec["affinity"]

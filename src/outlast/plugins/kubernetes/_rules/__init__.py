@@ -1,1 +1,1 @@
-"""The review's rules for the manifests of operators."""
+"""Configuration review rules for the manifests of Kubernetes PostgreSQL operators."""

@@ -20,9 +20,10 @@ PATCH_ATTEMPTS: Final = 5
 
 
 class ResourceManager(ABC):
-    """A ``PrimaryManager`` that works through an operator's custom resource.
+    """Finds a cluster's primary, and requests switchovers through an operator's custom resource.
 
-    The primary is identified by the pods' labels, which requires no permission to read the resource.
+    This class implements ``PrimaryManager``. It finds the primary from the pods' labels, so that step needs no
+    permission to read the resource.
 
     Args:
         resource: The name of the cluster's resource.

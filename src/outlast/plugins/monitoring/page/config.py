@@ -17,7 +17,7 @@ class PageConfig:
     Attributes:
         prometheus: The ``address:port`` of Prometheus, or None if the lab has no Prometheus.
         no_prometheus: A message that explains why the lab has no Prometheus, and what to do about it.
-        reason: Why the page is shown instead of Grafana.
+        reason: Why this built-in page is served instead of Grafana.
         dashboards: The Grafana JSON of each dashboard. The first dashboard is the home page.
         unused: The UIDs of the dashboards for systems or services that the lab does not have.
         started_ms: The wall-clock time at which the server started. The default time range begins no earlier.

@@ -95,8 +95,8 @@ def check_shared_address(deployment: Deployment) -> Iterator[Problem]:
 def check_advertised_address(deployment: Deployment) -> Iterator[Problem]:
     """Report an advertised host or port that differs from the one on which the node listens.
 
-    The finding is uncertain where address translation could explain it: if the host differs, or if the port
-    differs and the node is not bound to the advertised host.
+    NAT or port forwarding can make such a difference legitimate. The finding is therefore certain only if the node is
+    bound to the advertised host, and just the port differs.
     """
     for address in _flawed(deployment, AddressFlaw.OTHER_HOST):
         yield Problem(address.connect, {"listen": address.listen.text}, is_certain=False)
@@ -215,7 +215,8 @@ def check_own_replication(deployment: Deployment) -> Iterator[Problem]:
 def check_allowlist(deployment: Deployment) -> Iterator[Problem]:
     """Report a ``restapi.allowlist`` that omits another node.
 
-    ``allowlist_include_members`` is not enough with ``failsafe_mode``, whose requests it does not cover.
+    A node with ``allowlist_include_members`` is skipped, unless ``failsafe_mode`` is on. The requests that the nodes
+    send each other in that mode are not covered by ``allowlist_include_members``.
     """
     nodes = deployment.patroni.nodes
     for node in nodes:

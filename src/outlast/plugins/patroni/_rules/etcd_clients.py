@@ -116,7 +116,8 @@ def check_protocol(deployment: Deployment) -> Iterator[Problem]:
 def check_v2(deployment: Deployment) -> Iterator[Problem]:
     """Report nodes that use etcd's v2 API although a member's configuration leaves that API off.
 
-    Only the user's files count. A lab built from loose files enables the API itself, which is ignored.
+    Outlast may turn the API on itself when it builds a lab from the user's files. This rule ignores that, and checks
+    only what the user wrote.
     """
     if any(_lacks_v2(member) for member in deployment.stores.etcd_members):
         for node in deployment.patroni.nodes:

@@ -27,9 +27,10 @@ _PERCONA_NODES: Final = 3
 
 
 def _matches(values: Values, chart: str) -> bool:
-    """Return whether the values belong to one of the two charts.
+    """Return whether the values belong to Crunchy's postgrescluster chart or Percona's pg-db chart.
 
-    ``postgresVersion`` is not proof, because other charts for the operator use it with different keys.
+    The key ``postgresVersion`` alone is not proof. Other charts for the same operator have that key too, but their
+    remaining keys differ.
     """
     instances = values.get("instances")
     if not isinstance(instances, list | None):
@@ -42,7 +43,10 @@ def _matches(values: Values, chart: str) -> bool:
 
 
 def _prepare(resource: Resource, draft: Draft) -> Document:
-    """Return the values as the operator applies them, without ``config.parameters``, which both charts ignore."""
+    """Return the Helm values as the operator applies them.
+
+    ``config.parameters`` is removed with a warning, because Crunchy's and Percona's charts both ignore it.
+    """
     document = resource.document
     if lookup(document.data, "config", "parameters"):
         at = Walk(document, draft, resource.file).at("config", "parameters")

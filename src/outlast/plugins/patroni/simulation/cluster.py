@@ -22,7 +22,7 @@ from outlast.workloads.config import CLIENT_HOST
 
 
 class VirtualCluster:
-    """The model, with a Patroni on each node.
+    """A simulated cluster: a model of the servers, etcd and the network, with a Patroni running on each node.
 
     The real faults select their targets through ``dcs_leader``, ``view``, ``spec`` and ``lab``, so this class
     provides them too.
@@ -73,7 +73,7 @@ class VirtualCluster:
         world.refresh()
 
     def targets(self, target: str, rng: random.Random) -> tuple[str, ...]:
-        """Return the hosts that a target currently resolves to, which may be none."""
+        """Return the hosts that a fault's target, such as ``primary``, currently refers to. There may be none."""
         with contextlib.suppress(ClusterError):
             try:
                 resolve(target, self.as_real, rng).send(None)  # the coroutine never suspends here

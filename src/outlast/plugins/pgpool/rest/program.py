@@ -64,7 +64,7 @@ async def start(host: Host) -> None:
 
 
 class AgentServers:
-    """Queries the servers through the agent on each node."""
+    """Queries the PostgreSQL servers behind a balancer, through Outlast's agent on each node."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder

@@ -1,4 +1,4 @@
-"""Combines the samples of a program's processes and of the servers into its steady state."""
+"""Learns what a user's program does regularly (its steady state) from samples of its processes and the servers."""
 
 from __future__ import annotations
 
@@ -34,8 +34,8 @@ class ActivityWatch:
 
     Args:
         file: The file to which the worker appends its process samples.
-        watch: The source of commit times. It sees commits sooner than the servers' counters do, and in every
-            database, but it skips some under load.
+        watch: The source of commit times. Compared with the servers' statistics counters, it sees commits sooner and
+            covers every database. Under load it skips some commits.
 
     Attributes:
         since_ns: When the program started to work.
@@ -96,8 +96,9 @@ class ActivityWatch:
             if rhythm and rhythm.is_certain:
                 is_known = is_known or part.kind is PartKind.WRITES
             elif part.times_ns and part.times_ns[-1] > self.since_ns + _START_UP_NS:
-                # The servers report start-up reads late, and those never recur. So activity other than writes is
-                # awaited only until its next occurrence is overdue.
+                # Reads that the program made during start-up show up late in the servers' statistics. They look like
+                # rare activity, but never recur. So for any activity other than writes, stop waiting for a repeat
+                # once the repeat is overdue.
                 due_ns = 2 * part.times_ns[-1] - self.since_ns + _START_UP_NS
                 if part.kind is PartKind.WRITES or at_ns < due_ns:
                     return True
@@ -121,7 +122,10 @@ class ActivityWatch:
         return [*steady, *((max(wait.opened_ns, self.fault_ns), 0) for wait in stuck)]
 
     def recorded(self, fault_ns: int) -> SteadyState:
-        """Return the steady state to store with the run. Writes are omitted, because the WAL has their exact times."""
+        """Return the program's regular activity, to store with the run.
+
+        Writes are omitted, because the WAL has their exact times.
+        """
         self._read()
         rhythms = self._rhythms(fault_ns)
         waits = [*self._waits, *self._open_waits.values()]
@@ -177,9 +181,10 @@ class ActivityWatch:
                 yield ProgramPart(PartKind.WRITES, name, tuple(times))
 
     def _notified_listeners(self, fault_ns: int) -> Iterator[tuple[int, int, int]]:
-        """Yield the samples after the fault in which as many connections were notified as before it.
+        """Yield a listener count for each sample after the fault that shows notifications back at their earlier level.
 
-        These samples supplement the server samples, which miss a listener that runs another query right after LISTEN.
+        That level is the largest number of connections that were notified in one sample before the fault. These
+        counts supplement those from the servers, which miss a listener that runs another query right after LISTEN.
         """
         usual = max((count for at_ns, count in self._notified if at_ns < fault_ns), default=0)
         yield from (
@@ -223,12 +228,13 @@ class ActivityWatch:
 def _counted(
     kind: PartKind, name: str, samples: Sequence[tuple[int, int, int]], fault_ns: int
 ) -> Iterator[ProgramPart]:
-    """Yield a part for a counted resource, such as listeners or locks, with the times at which its count was normal.
+    """Yield a ``ProgramPart`` with the times at which the program had its usual number of some resource, or more.
 
-    Nothing is yielded if the program did not hold the resource steadily just before the fault.
+    The resources are processes, listeners or locks. The usual number is the lowest count just before the fault.
+    Nothing is yielded if that number is 0.
 
     Args:
-        samples: Tuples of the sample time, the minimum count and the maximum possible count.
+        samples: For each sample, its time, and a lower and an upper bound on the count.
     """
     settled = [certain for at_ns, certain, _ in samples if fault_ns - SETTLED_NS < at_ns < fault_ns]
     if usual := min(settled, default=0):

@@ -16,7 +16,10 @@ from outlast.errors import HostError
 from outlast.hosts.agent import syscalls
 
 STORE: Final = "application-directory"
-"""The subdirectory of the clients' host that stores the private writes, so that the program sees what set-up wrote."""
+"""The directory on the clients' host that receives the writes to the program's private working directory.
+
+The set-up commands and the program share it, so the program sees the files that the set-up wrote.
+"""
 COPY_BYTES_MAX: Final = 512 << 20
 _NOT_COPIED: Final = ("node_modules", ".git")
 

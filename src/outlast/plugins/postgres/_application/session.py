@@ -80,8 +80,8 @@ class ProgramSession:
         self._secrets = [
             form for secret in known_secrets(self._cluster) for form in (secret, quote(secret, safe=""))
         ]
-        # Only a lab's WAL is watched. On an attached cluster, it is out of reach and holds other applications'
-        # commits too.
+        # Commits are read from the WAL only in a lab. The WAL of an attached cluster is not accessible, and also
+        # holds other applications' commits.
         is_lab = not isinstance(self._cluster, ConfinesLoad)
         self._name = PrimaryName(self._cluster, config, self._host.folder / worker.HOSTS_FILE)
         self._watch = CommitWatch(self._cluster, config, tables, self._name.follow) if is_lab else None
@@ -161,7 +161,12 @@ class ProgramSession:
         await wait_until_whole(self._cluster, _CATCH_UP_S, frozenset())
 
     async def wait_until_working(self, first_fault_s: float | None) -> None:
-        """Wait for an acknowledged operation, or for commits at two different times (one may be only start-up)."""
+        """Wait until the program is working, and then observe its normal activity. Raises ProgramNotStartedError.
+
+        The program is working once it has reported a successful operation, or has committed at two different times. A
+        single commit may be only part of its start-up. If the drill has no faults, it is enough that the program has
+        connected or exited. If Outlast sends the program HTTP requests, those must also succeed steadily.
+        """
         timeout_s, watch = self._settings.start_timeout or scaled(_START_TIMEOUT_S), self._watch
         deadline = now_ns() + timeout_s * NS_PER_S
         while True:
@@ -201,7 +206,7 @@ class ProgramSession:
             await asyncio.sleep(_POLL_S)
 
     async def _learn(self, first_fault_s: float | None) -> None:
-        """Observe the running program for long enough that its steady state is known by the first fault."""
+        """Observe the running program for long enough to know its regular activity by the time of the first fault."""
         activity, stated_s = self._activity, self._settings.learn
         if activity is None:
             return
@@ -210,7 +215,8 @@ class ProgramSession:
         is_planned = first_fault_s is not None and math.isfinite(first_fault_s)
         lead_s = first_fault_s if first_fault_s is not None and is_planned else 0.0
         self._awaits_parts = is_planned
-        # If ``learn`` is set, wait until a job with that interval has run again and the servers' statistics show it.
+        # The setting ``learn`` is the interval of the program's rarest job. If it is set, wait until that job has run
+        # again and the servers' statistics show the job's work.
         await asyncio.sleep(stated_s + _CONFIRM_NS / NS_PER_S if stated_s else _LEARN_S * is_planned - lead_s)
         deadline = activity.since_ns + max(_LEARN_MAX_S, 3 * (stated_s or 0) + _LEARN_S) * NS_PER_S
         while is_planned and now_ns() < deadline and not (ops := self._recent_ops()).f_is(ENDED).any():
@@ -220,10 +226,10 @@ class ProgramSession:
         activity.fault_ns = now_ns() + int(lead_s * NS_PER_S)
 
     def last_ack_ns(self) -> int:
-        """Return the latest time by which every part of the program was seen working.
+        """Return when the program last worked. If it has several activities, the one seen least recently decides.
 
-        A program that has exited is not waited for. In a lab with scheduled faults, this is the earliest result of
-        the last two seconds, because an error can take that long to appear in the logs.
+        A program that has exited is not waited for. In a lab with scheduled faults, the result is the earliest time
+        that any call has computed in the last two seconds, because an error can take that long to appear in the logs.
         """
         ops, at_ns = self._recent_ops(), now_ns()
         urls_ns = [last_steady_ns(ops, self._config.workload, key) for key in range(len(self._settings.http))]
@@ -237,10 +243,10 @@ class ProgramSession:
         return min(worked_ns for _, worked_ns in self._answers)
 
     def _rarest_job_due_ns(self) -> int:
-        """Return the time by which a job with the ``learn`` interval must have run after the fault, or 0 if unset.
+        """Return the time by which the program's rarest job must have run again after the fault.
 
-        A job that shares its process and tables with other work cannot be observed separately, so the run must last
-        that long.
+        The setting ``learn`` gives that job's interval, and the result is 0 without it. A job that shares its process
+        and tables with other work cannot be observed separately, so the run must last until this time.
         """
         if not (self._activity and self._settings.learn):
             return 0
@@ -256,16 +262,17 @@ class ProgramSession:
         return min([worked_ns, *(last_ns for last_ns, _ in parts)])
 
     def slack_ns(self, wanted_ns: int) -> int:
-        """Return the extra time, beyond the usual limit, to wait for parts that have not worked since ``wanted_ns``."""
+        """Return how long past the downtime limit to wait for activities that have not recurred since ``wanted_ns``."""
         parts = self._activity.last_seen() if self._activity else []
         slack_ns = min((slack_ns for last_ns, slack_ns in parts if last_ns < wanted_ns), default=0)
         if self._activity and now_ns() < (due_ns := self._rarest_job_due_ns() + _CONFIRM_NS):
-            # Also wait for the rarest job, whose ``learn`` interval may be longer than the usual limit.
+            # Also wait for the program's rarest job. Its interval (the setting ``learn``) may be longer than the
+            # downtime limit.
             return max(slack_ns, due_ns - self._activity.fault_ns)
         return slack_ns
 
     async def drain(self) -> None:
-        """Stop the main process, and let the other processes finish its queued work before the drill's queries run."""
+        """Stop the program's main process, and let its other processes finish queued work before the SQL checks."""
         settings = self._settings
         if settings.processes and settings.queries and (primary := (await self._cluster.view()).primary):
             self._drain_file.touch()

@@ -52,8 +52,8 @@ class CommitWatch:
     """Follows the program's commits by sampling the primaries and copying their WAL between ``start`` and ``stop``.
 
     Args:
-        config: The configuration of the program's worker. The commits are recorded under the logical client number
-            that follows the worker's own numbers.
+        config: The configuration of the program's worker. The commits are recorded in the history as the operations
+            of one extra client, numbered after the worker's own clients.
         on_primary: Called with each node that becomes the newest primary.
     """
 
@@ -75,7 +75,7 @@ class CommitWatch:
         self.work_ns: defaultdict[str, list[int]] = defaultdict(list)
         """The times at which the program was seen to commit, by table.
 
-        There is at most one per primary and sampling interval.
+        For each table, at most one time is recorded per primary and sampling interval.
         """
 
     async def start(self) -> None:
@@ -116,7 +116,10 @@ class CommitWatch:
             term.wal.close()
 
     async def measure(self, history: History) -> Measured:
-        """Decode all of the copied WAL. Without a final read, every commit counts as having survived."""
+        """Decode all of the copied WAL.
+
+        If the data was not read back after the run, every commit counts as having survived.
+        """
         gaps = list(self._gaps(history))
         if history.final is not None and (trouble := await self._refresh(history.final.primary)):
             gaps.append(f"the names of the tables could not be read ({trouble})")
@@ -170,7 +173,7 @@ class CommitWatch:
         return ""
 
     async def _name_new_tables(self) -> None:
-        """Look up tables as they appear, because a failover may discard them."""
+        """Look up the names of new tables as they appear in the WAL, because a failover may discard the tables."""
         while True:
             await asyncio.sleep(_REFRESH_S)
             if wanted := {

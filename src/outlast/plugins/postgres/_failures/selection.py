@@ -21,7 +21,7 @@ class _Scenario(NamedTuple):
 
 
 def further_failures(catalog: ClusterCatalog) -> Iterator[FailureMode | UntestedItem]:
-    """Yield each failure that applies to a cluster, or why it is not tested."""
+    """Yield the failures that apply to a cluster, and ``UntestedItem`` entries that explain those not tested."""
     if not catalog.can_fail_over():
         for scenario in _of_wal(catalog):
             yield UntestedItem(scenario.title, "no standby can be promoted")

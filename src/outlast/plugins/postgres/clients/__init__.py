@@ -1,1 +1,1 @@
-"""The worker processes that drive SQL workloads, and their final read."""
+"""The worker processes that drive SQL workloads, and the code that reads the workloads' data back after a run."""

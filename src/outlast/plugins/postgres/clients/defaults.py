@@ -37,7 +37,7 @@ _LIBPQ_NAMES: Final = {"connect": "connect_timeout", "query": "query_timeout"}
 
 
 def rendered_on_route(cluster: Cluster, workload: WorkloadSpec, kind: str) -> RenderedSettings:
-    """Return the settings of a workload's libpq clients, which take a route of this kind to the primary."""
+    """Return the settings of a workload's libpq clients if they reach the primary through ``kind``, e.g. haproxy."""
     return rendered_clients(workload, route(cluster, kind, Role.PRIMARY).dsn)
 
 

@@ -22,12 +22,12 @@ _VERSION: Final = re.compile(r"(?:postgresql|pgsql|postgres|pg)[/-]?(9\.\d|[12]\
 
 
 def read_conf(source: Source, draft: Draft, kind: str = "postgresql") -> dict[str, Assignment]:
-    """Return the line that decides each setting, by its name in lower case. Raises ConfigError for bad syntax."""
+    """Return the last assignment of each setting, keyed by its lower-case name. Raises ConfigError for bad syntax."""
     return last_lines(_expanded(source, draft, kind, []), draft)
 
 
 def last_lines(lines: Iterable[Assignment], draft: Draft) -> dict[str, Assignment]:
-    """Return the last line of each name, and note the earlier ones as overridden."""
+    """Return the last assignment of each setting, and record in ``draft`` that the earlier ones are overridden."""
     last: dict[str, Assignment] = {}
     for line in lines:
         if line.name in last:
@@ -59,10 +59,10 @@ def _unescaped(text: str) -> str:
 
 
 def included(draft: Draft, at: At, target: str, seen: list[Path], *, folder: bool = False) -> list[Source]:
-    """Return the files that an include names, or warn that they are missing.
+    """Return the files that an include directive refers to. If they are missing, warn and return [].
 
-    An absolute path belongs to the user's server, not to this machine. So each of its suffixes is tried relative to
-    the directory of the including file.
+    An absolute path belongs to the user's server, not to this machine. So its trailing parts are tried relative to
+    the directory of the including file: for /etc/pg/a.conf, these are etc/pg/a.conf, pg/a.conf and a.conf.
     """
     beside, parts = Path(at.file).parent, Path(target).parts
     tails = [parts[start:] for start in range(1, len(parts))] if target.startswith("/") else [parts]

@@ -10,7 +10,7 @@ from outlast.history._lab_differences import ReplacedPart
 
 
 class Fact(StrEnum):
-    """One of the six key facts about an imported cluster."""
+    """A key property of an imported cluster. The import reports whether each one was read, assumed or is unknown."""
 
     MANAGER = "manager"
     NODES = "nodes"
@@ -21,7 +21,7 @@ class Fact(StrEnum):
 
 
 class Basis(StrEnum):
-    """How a fact is known."""
+    """Whether a property of the cluster was read from the user's files, was assumed, or is unknown."""
 
     READ = "read"
     ASSUMED = "assumed"
@@ -45,7 +45,7 @@ class Precedence(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class FactEvidence:
-    """The evidence for a fact: a location in a file, a reason, or both."""
+    """The evidence for a property of an imported cluster: a location in a file, a reason, or both."""
 
     basis: Basis
     at: At | None = None
@@ -54,7 +54,7 @@ class FactEvidence:
 
 @dataclass(frozen=True, slots=True)
 class ImportedFact:
-    """A key fact about an imported cluster: its value in the cluster file, and the evidence for it."""
+    """A key property of an imported cluster: its value in the cluster file, and the evidence for it."""
 
     name: Fact
     value: str
@@ -62,7 +62,7 @@ class ImportedFact:
 
     @property
     def source(self) -> str:
-        """How the fact is known, as a report prints it: ``read: patroni.yml:12`` or ``assumed: REASON``."""
+        """Where the value came from, as a report prints it: ``read: patroni.yml:12`` or ``assumed: REASON``."""
         basis, at, reason = self.evidence.basis, self.evidence.at, self.evidence.reason
         if at is None:
             return f"{basis}: {reason}"
@@ -73,7 +73,8 @@ class ImportedFact:
 class Caveat:
     """A warning from an import.
 
-    Unless it is ``harmless``, it also counts as a difference that keeps a run from passing.
+    Unless it is ``harmless``, it also counts as a difference between the lab and the user's files, which keeps a run
+    from passing.
     """
 
     at: At | None

@@ -5,4 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 SERVER_START: Final = "concat('@', extract(epoch FROM pg_postmaster_start_time()))"
-"""SQL that distinguishes servers with the same address. See ``history._server_names``."""
+"""SQL for "@" plus the server's start time, which distinguishes servers that report the same address.
+
+``history._server_names`` converts the result to a node name.
+"""

@@ -1,4 +1,4 @@
-"""Creates a cluster's initial data directories from a seed, and creates the roles on its first primary.
+"""Creates a cluster's initial data directories from a template (the seed), and the roles on its first primary.
 
 All servers start from copies of one stopped server's data directory, so the standbys can stream from the
 primary without a base backup.

@@ -43,8 +43,8 @@ class ForeignCluster:
     Attributes:
         asked: The ``host:port`` of each server in the connection string.
         missing: Why the cluster is not healthy, or "".
-        failover: The outcome of the best possible failover.
-        failovers: The outcome of promoting each standby.
+        failover: The expected data loss of the best possible failover.
+        failovers: For each standby, the expected data loss if it were promoted.
         remarks: Warnings about current or likely problems.
     """
 
@@ -132,8 +132,9 @@ def describe(asked: tuple[str, ...], seen: Sequence[ServerSighting], later: Surv
 def as_view(cluster: ForeignCluster, members: Collection[str] | None = None) -> ClusterView:
     """Convert an inspection to a ClusterView. This also works for a user who cannot see replication statistics.
 
-    A standby whose state is unknown counts as unhealthy. A hidden row of pg_stat_replication is omitted,
-    because it may belong to any of the servers that were queried.
+    A standby whose state is unknown counts as unhealthy. A standby is omitted if it is known only from a
+    pg_stat_replication row whose details the user cannot see, because that row may belong to any of the servers that
+    were queried.
 
     Args:
         members: The names of the nodes to include, or None to include all.
@@ -241,11 +242,12 @@ def _standby_state(
         held = max(facts.received, facts.view.lsn)
         behind = primary.received - held if held else 0
         surveys = [server.survey for server in seen if server.survey]
-        # A WAL receiver that is hung or partitioned outlives its WAL sender, so compare the numbers of senders
-        # and receivers.
+        # A WAL receiver that is hung or partitioned outlives its WAL sender. Detect such a receiver by checking
+        # whether the cluster has fewer senders than receivers.
         lacks_sender = sum(len(survey.standbys) for survey in surveys) < sum(map(_has_receiver, surveys))
-        # A detached standby may still feed cascading standbys, so a missing sender alone does not prove that this
-        # standby has stopped streaming. It must also be behind, or the primary must have no standbys.
+        # The counts cover the whole cluster, in which a standby that is cut off from the primary may still feed
+        # cascading standbys. So a missing sender alone does not prove that this standby has stopped streaming. This
+        # standby must also be behind, or the primary must have no standbys.
         if REPLICATION not in primary.refused and lacks_sender and (behind > 0 or not primary.standbys):
             return "not confirmed by the primary"
         if behind > _CATCHUP_BYTES:

@@ -18,9 +18,10 @@ _ON_STANDBY: Final = "SELECT {} WHERE pg_is_in_recovery()"
 _TABLE: Final = "SELECT count(*) FROM {}"
 _WAL_FILE: Final = "pg_walfile_name(pg_current_wal_insert_lsn())"
 _ANY_WAL_FILE: Final = "pg_walfile_name(CASE WHEN NOT pg_is_in_recovery() THEN '0/1'::pg_lsn END)"
-"""SQL for the name of a WAL file, which begins with the current timeline regardless of the LSN.
+"""SQL that reveals the current timeline: the name of a WAL file begins with it, whichever LSN is passed.
 
-With a constant argument, the planner would call the function even on a standby, where it raises an error.
+The CASE keeps the argument from being a constant. With a constant, the planner would call the function even on a
+standby, where it raises an error.
 """
 
 
@@ -85,7 +86,8 @@ def without(query: str, refused: Collection[str]) -> str:
         return query
     if TIMELINES in refused or "pg_current_wal_insert_lsn()" in refused:
         query = query.replace(_WAL_FILE, _ANY_WAL_FILE)
-    # Drop the checkpoint fallback too, because alone it may show a timeline that the standby has left.
+    # If pg_control_recovery() is denied, avoid pg_control_checkpoint() too. By itself, the last checkpoint may show a
+    # timeline that the standby has left.
     if RECOVERY in refused:
         refused = {*refused, "pg_control_checkpoint()"}
     empty = []

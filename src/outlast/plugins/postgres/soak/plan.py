@@ -1,4 +1,4 @@
-"""Plans a soak's schedule before it starts, from its intervals and the current primary."""
+"""Plans the schedule of a soak, a long run with periodic failovers, from its intervals and the current primary."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from outlast.run.checks import validate_checks
 
 NAME: Final = "soak"
 ANY_STANDBY: Final = "one-standby"
-"""The failover target on an attached cluster.
+"""The placeholder that a soak uses instead of the name of the node to promote, on an attached cluster.
 
 It requests a switchover to a standby that the manager chooses, instead of a forced promotion.
 """
@@ -160,7 +160,7 @@ def check_settings(times: SoakTimes, overrides: Sequence[str]) -> None:
 
 
 def promotable(spec: ClusterSpec, can_change: bool) -> tuple[str, ...]:
-    """Return the nodes in the rotation, in order.
+    """Return the nodes that the soak promotes in turn, in order.
 
     Read-only nodes are included only if ``can_change`` is true, which means that the manager can make them
     eligible for promotion.

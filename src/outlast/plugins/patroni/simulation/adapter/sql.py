@@ -21,7 +21,7 @@ _QUERY_S: Final = 0.002
 
 
 class DriverError(Exception):
-    """The only simulated driver error. The model has only lost, refused and timed-out connections."""
+    """The simulated driver's only error class. It is raised for a lost, refused or timed-out connection."""
 
     diag = SimpleNamespace(sqlstate=None)
 

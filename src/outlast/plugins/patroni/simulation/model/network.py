@@ -9,7 +9,10 @@ from outlast.net.base import Rule
 
 _FIRST_RETRANSMISSION_S: Final = 0.2
 _SILENCE_MAX_S: Final = 10.0
-"""The cap on TCP's backoff, in seconds. By then, a packet from the peer has ended the backoff."""
+"""The longest simulated interval between TCP retransmissions, in seconds.
+
+The model assumes that a packet from the peer ends the exponential backoff within this time.
+"""
 
 
 class Network:

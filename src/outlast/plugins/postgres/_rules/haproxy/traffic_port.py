@@ -1,4 +1,4 @@
-"""The rule for an HTTP health check that goes to the database port. It works without the nodes' own files."""
+"""The review rule for an HAProxy HTTP check that goes to the database port. It needs only HAProxy's configuration."""
 
 from __future__ import annotations
 
@@ -46,8 +46,8 @@ def check_http_to_database(haproxy: HaproxyConfig, deployment: Deployment) -> It
             if not _is_asked_on_own_port(section, server) or (node and node.api_port):
                 continue
             is_database = server.port in _DATABASE_PORTS and "addr" not in server.options
-            # If another backend asks Patroni, a backend on a non-database port may be a proxy for the REST API
-            # itself.
+            # A backend on a non-database port may be a proxy for Patroni's REST API, and then its check is correct.
+            # Assume so if another section already sends its health checks to Patroni.
             if is_database or not any(
                 other.asks_patroni for other in haproxy.sections if other is not section
             ):

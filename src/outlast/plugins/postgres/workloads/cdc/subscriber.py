@@ -91,7 +91,10 @@ class CdcSubscriber(CdcFollower):
         self._record(StreamDrained(end_lsn))
 
     def _watch(self, primary: Session) -> int:
-        """Watch the slot until stopped and caught up, and return the position reached. Raises psycopg.Error."""
+        """Poll the replication slot until a stop is requested and the subscriber has caught up.
+
+        Return the LSN that the subscriber had to reach. Raises psycopg.Error.
+        """
         end_lsn, active_at = None, time.monotonic()
         while end_lsn is None or self._confirmed_lsn < end_lsn:
             time.sleep(STATUS_EVERY_S)

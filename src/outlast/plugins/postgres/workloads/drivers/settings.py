@@ -1,4 +1,4 @@
-"""The settings of the workload ``drivers``: which setups run, and the user's own program."""
+"""The settings of the workload ``drivers``: which driver configurations run, and the user's own program."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def own_program(given: Mapping[str, object]) -> tuple[str, ...]:
 
 
 def chosen_setups(given: Mapping[str, object]) -> tuple[str, ...]:
-    """Return the names of the setups that a drill's settings select. Raises ConfigError."""
+    """Return the names of the driver configurations that a drill's settings select. Raises ConfigError."""
     drivers = tuple(driver.name for driver in KIT)
     only = _strings(given, ONLY) if "only" in given else drivers
     chosen = [name for name, (driver, _) in SETUPS.items() if name in only or driver.name in only]
@@ -38,7 +38,10 @@ def chosen_setups(given: Mapping[str, object]) -> tuple[str, ...]:
 
 
 def named_setups(given: Mapping[str, object]) -> tuple[str, ...]:
-    """Return the setups that a drill's ``only`` lists by their full names. Raises ConfigError."""
+    """Return the driver configurations that the setting ``only`` lists by full name, such as pgx-hardened.
+
+    Raises ConfigError.
+    """
     return tuple(name for name in _strings(given, ONLY) if name in SETUPS)
 
 
