@@ -132,7 +132,7 @@ class HostError(OutlastError):
     """The lab or one of its hosts failed.
 
     Attributes:
-        kind: The class of the original error, if it was raised in another process.
+        kind: The class name of the original error, if it was raised in another process.
         errno: The operating system's error number.
     """
 

@@ -24,7 +24,10 @@ from outlast.clock import deadline_ns
 
 VARIABLE: Final = "OUTLAST_PACE"
 FACTOR_MAX: Final = 8.0
-"""The largest factor. An event that takes longer than this multiple of its timeout is assumed never to happen."""
+"""The largest factor by which timeouts are multiplied.
+
+An event that takes longer than this multiple of its timeout is assumed never to happen.
+"""
 PROBE_ROUNDS: Final = 3
 PROBE_STEPS: Final = 20_000
 PROBE_NS: Final = 1_500_000
@@ -63,7 +66,7 @@ def scaled_deadline_ns(timeout_s: float) -> int:
 
 
 def describe() -> str:
-    """Describe the factor and its origin for the user."""
+    """Return a phrase that tells the user by how much timeouts are extended, and why."""
     times = factor()
     if times == 1:
         return "timeouts are not extended"
@@ -91,9 +94,12 @@ def _probe() -> int:
 
 
 def _busyness() -> float:
-    """Return the load per core: the larger of the one-minute load average and the number of other runnable tasks.
+    """Return the load per core.
 
-    Source: proc_loadavg(5). The fourth field counts the tasks that are runnable now, including this one.
+    The load is the one-minute load average or the number of other runnable tasks, whichever is larger.
+
+    Source: proc_loadavg(5). The fourth field of /proc/loadavg counts the tasks that are runnable now, including
+    this process.
     """
     try:
         minute, _five, _fifteen, tasks, _last = Path("/proc/loadavg").read_text().split()

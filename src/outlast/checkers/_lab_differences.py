@@ -1,4 +1,4 @@
-"""Withholds a verdict that the differences between a lab and the user's files may have caused."""
+"""Makes a verdict ``unknown`` if it may be due to a difference between the lab and the user's deployment files."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ from outlast.history._lab_differences import (
 
 DIFFERENCES_CHECK: Final = "differences"
 _SERVER_SYMPTOMS: Final = ("lost-writes", "two-writers", "failover", "node-behind", "restore")
-"""The symptoms that depend only on the servers and their manager, so a different client route cannot cause them."""
+"""The kinds of failure that depend only on the database servers and their cluster manager.
+
+They cannot be blamed on a lab whose clients reach the primary in a different way than the user's clients do.
+"""
 
 
 def difference_findings(cluster: Mapping[str, object]) -> list[Finding]:
@@ -41,7 +44,7 @@ def unless_lacking(finding: Finding, cluster: Mapping[str, object], gap: object)
     replication, which can lose them in any lab.
 
     Args:
-        gap: The run's ``LAB_GAP`` note, which names what was missing. It is falsy if nothing was.
+        gap: What the lab lacked, as recorded in the run's ``LAB_GAP`` note. It is falsy if the lab lacked nothing.
     """
     if not gap or not _is_open_failure(finding, cluster) or _is_inherent(finding, cluster):
         return finding
@@ -65,7 +68,8 @@ def _can_cause(part: ReplacedPart, finding: Finding, cluster: Mapping[str, objec
     if part == "routing":
         return definition_of(finding.name).symptom not in _SERVER_SYMPTOMS
     if finding.evidence and finding.evidence[0].details.get(WITHOUT_FAILOVER):
-        return False  # a standby can serve stale reads in every synchronous mode
+        # The lab is not to blame: a standby can serve stale reads in every synchronous mode.
+        return False
     return part == "replication" or not _is_inherent(finding, cluster)
 
 

@@ -57,9 +57,9 @@ class Finding:
         limit: The limit on that figure, or None. It is a minimum if ``at_least`` is set.
         anomalies: The count of each anomaly that was found.
         evidence: A limited number of cases, the worst first.
-        consistency: The requested isolation level, or "".
+        consistency: The isolation or consistency level that was checked, or "".
         cause: Why the check did not pass. Only findings from a run against a cluster have a cause.
-        judged: False if the figure deliberately has no limit. The verdict is then ``pass``.
+        judged: False if the measured value deliberately has no limit. The verdict is then ``pass``.
         omitted: How many cases the evidence leaves out, or None to derive that number from ``anomalies``.
         obstacle: What hindered the check, such as an overloaded machine or a missing final read, or None.
     """

@@ -39,7 +39,9 @@ class LimitKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class LimitDefinition:
-    """A key under a drill's ``checks``. Checks that enforce the same key share one definition.
+    """A limit that a drill can set under ``checks``, such as ``outage_s``.
+
+    Checks that enforce the same key share one definition.
 
     Attributes:
         name: The key.
@@ -48,14 +50,17 @@ class LimitDefinition:
         at_least: Whether the limit is a minimum instead of a maximum.
         adds_up: Whether the limit applies to the sum over a drill's workloads. Otherwise the limit must hold for
             each workload.
-        of_writers: Whether a read-only workload is exempt when another workload writes.
-        whole_run: Whether the figure is measured over the full duration, which rules out ``until: recovered``.
-        includes_detection: Whether the figure includes the time to detect a dead node, which fast-forward
-            skips.
+        of_writers: Whether a read-only workload is exempt from the limit if the drill also has a workload that
+            writes.
+        whole_run: Whether the limited value is measured over the drill's full duration. Such a drill cannot end
+            early with ``until: recovered``.
+        includes_detection: Whether the limited value includes the time to detect a dead node. A fast-forwarded
+            drill skips that time.
         needs_servers: True if the limit applies only to database servers, False if it applies only to members of
             a consensus group, and None if it applies to both.
         rank: The sort order in listings, lowest first.
-        zero_means_none: Whether a minimum of 0 forbids the event, instead of allowing any number.
+        zero_means_none: Whether a limit of 0 means that the counted event must not happen at all. As an ordinary
+            minimum, 0 would allow any number.
     """
 
     name: str
@@ -85,7 +90,7 @@ class LimitDefinition:
 
     @property
     def meaning(self) -> str:
-        """What a value means, with N for the value: ``at most N seconds``, ``at least N; 0 allows none``."""
+        """How to read a value N of this limit, such as ``at most N seconds`` or ``at least N; 0 allows none``."""
         if self.kind is LimitKind.FACT:
             return "true or false"
         unit = {LimitKind.SECONDS: " seconds", LimitKind.SHARE: " (0 to 1, or N%)"}.get(self.kind, "")
@@ -118,7 +123,7 @@ class Per(Enum):
 class Slowed(Enum):
     """How an overloaded machine can distort what a check measures.
 
-    ``overload_delay`` estimates the largest possible effect for each kind.
+    The module ``overload_delay`` estimates the largest possible effect for each kind.
     """
 
     NEVER = auto()
@@ -136,8 +141,9 @@ class Slowed(Enum):
     EVENTS = auto()
     """The check detects an event that a single delay can cause, such as a promotion.
 
-    Overload can explain such a failure only if the check is ``awaited`` or its symptom is a failover. For
-    other events, there is nothing to compare the measured delays with.
+    Overload can explain such a failure in only two cases: the check waits for a node to recover
+    (``CheckDefinition.awaited``), or its ``symptom`` is ``failover``. For other events, there is nothing to compare
+    the measured delays with.
     """
     WAITS = auto()
     """The check covers steps that Outlast waits for. Outlast extends their timeouts on a slow machine."""
@@ -151,18 +157,22 @@ class CheckDefinition:
         name: The check's name in the plugin's ``checks`` and in a workload's ``checkers``.
         make: The function that creates the checker, or None for a finding that the run produces itself.
         limit: The key under a drill's ``checks`` that the check enforces.
-        suits: Returns whether setting the limit enables the check for a workload that does not list it.
+        suits: For a workload that does not list this check, returns whether the check should run anyway when the
+            drill sets its limit.
         own_ops: Whether the check reads only its own workload's operations, so that other workloads can share the
             drill.
         finding: The name of the checker's findings, if that differs from ``name``.
         title: The heading of the check's finding in the HTML report.
-        slowed: How overload can make the check fail. A failure that the measured delays explain is ``invalid``.
-        awaited: Whether the check fails without a measured value when a node has not recovered in time.
+        slowed: How an overloaded machine can make the check fail. If the delays measured on the machine explain a
+            failure, the verdict becomes ``invalid``.
+        awaited: Whether the check waits for a node to recover. If the node does not recover in time, the check
+            fails with no measured value.
         late_anomalies: The anomalies that delays alone can cause, in a check that overload does not otherwise
             affect.
-        symptom: The kind of symptom that a failure shows, which selects the log rules that may explain it.
+        symptom: The kind of problem that a failure of this check indicates, such as ``lost-writes``. It selects the
+            rules that search the logs for a cause.
         after_mistake: The check that replaces this check in a drill that deletes rows on purpose.
-        extra: The optional part of Outlast that the checker needs.
+        extra: The name of the optional package extra that the checker needs.
     """
 
     name: str
@@ -211,17 +221,18 @@ class WorkloadTraits:
 
     Attributes:
         checkers: The names of the checks that the workload lists.
-        functions: The function names of its operations, which distinguish them from those of other workloads.
-        write_function: The function name of the writes that the final read returns.
-        read_function: The function name of its reads, or "" if it has none.
+        functions: The names under which its operations appear in a history (their *function* names). They
+            distinguish its operations from those of other workloads.
+        write_function: The operation name of the writes whose values are read back at the end of the run.
+        read_function: The operation name of its reads, or "" if it has none.
         is_read_back: Whether the final read lists the values that the workload wrote.
         names_timelines: Whether each acknowledgement records the timeline that it came from.
         is_program: Whether the workload is an external program, which may have a request pending at any time and
             need not report every operation.
         lost_writes_checker: The workload's own factory for the ``acked_lost`` checker, or None to use the
             default.
-        checker_on_requests: The workload's own adapter for checkers of requests, if its clients are checked
-            separately, or else None. See ``Terms.on_requests``.
+        checker_on_requests: A function that replaces the default behaviour of ``Terms.on_requests``, or None. A
+            workload provides one if each of its clients is checked separately.
     """
 
     name: str = ""
@@ -250,7 +261,7 @@ class Terms:
     """The limits and context from which the checkers of a drill on one cluster are created.
 
     Attributes:
-        model_outage_s: The downtime that the system's timing model allows.
+        model_outage_s: The downtime that Outlast predicts from the cluster's settings, such as its timeouts.
         planned: The number of fault injections in the drill's plan.
         priorities: The promotion priority of each node.
         relink_s: The extra time that a node may take to reconnect after a network fault. See ``Rejoin``.
@@ -292,14 +303,15 @@ class Terms:
         return int(self.number(name))
 
     def outage_s(self) -> float:
-        """Return the allowed downtime: the drill's limit if it sets one, or else the timing model's."""
+        """Return the allowed downtime: the drill's limit if it sets one, or else ``model_outage_s``."""
         return float(self.drill.checks.get("outage_s", self.model_outage_s))
 
     def on_requests(self, checker: Checker, access: str = "all", *, add_up: bool = False) -> Checker:
-        """Adapt a checker that was created for the workload ``REQUESTS`` to this workload's operations.
+        """Wrap a generic checker, such as one for downtime, so that it checks this workload's operations.
 
         Args:
-            checker: A checker that needs only the times and outcomes of operations.
+            checker: A checker that needs only the times and outcomes of operations. It must have been created with
+                the placeholder ``REQUESTS`` as its workload name.
             access: Which operations the checker sees: ``reads``, ``writes`` or ``all``.
             add_up: Whether to sum the checker's values if the workload's clients are checked separately.
         """
@@ -315,9 +327,9 @@ class Terms:
 
     @property
     def functions(self) -> tuple[str, ...]:
-        """The function names that select the workload's operations.
+        """The operation names that select this workload's operations in the history.
 
-        Empty means all: the drill has no other workload.
+        If the drill has no other workload, the result is empty. An empty result selects all operations.
         """
         return self.traits.functions if len(self.drill.workload) > 1 else ()
 
@@ -378,8 +390,8 @@ LIMITS: Final[Mapping[str, LimitDefinition]] = _Limits()
 def definition_of(finding: str) -> CheckDefinition:
     """Return the definition of the check that produces findings with this name.
 
-    A suite's own findings have no declaration, and neither do those of a plugin that is no longer installed.
-    They get a default definition, which treats the value as a duration if the name ends in ``_s``.
+    A finding has no definition if a test suite produced it directly, or if its plugin is no longer installed. Such
+    a finding gets a default definition, which treats the value as a duration if the name ends in ``_s``.
     """
     # Try the built-in checks first, because reading the plugins' entry points is slow.
     for checks in (CHECKS.built_in, CHECKS.values):

@@ -1,4 +1,4 @@
-"""The entry point of the package: loads a preset or a file, with --set overrides, as a ClusterSpec or a DrillSpec."""
+"""Loads a built-in preset or drill, or a file, as a ClusterSpec or a DrillSpec, and applies --set overrides."""
 
 from __future__ import annotations
 
@@ -156,16 +156,18 @@ def _cluster(document: Document, overrides: Sequence[str], needs: ClusterNeeds |
 
 
 def _has_already(spec: ClusterSpec, key: str, value: JsonValue) -> bool:
-    """Return whether a cluster that runs the user's own files already meets a drill's requirement.
+    """Return whether the cluster runs the user's own deployment files and already meets a drill's requirement.
 
-    Such a cluster always meets a ``disks`` requirement, because each of its hosts has a disk.
+    The requirement is that the setting ``key`` has ``value``. Such a cluster meets a ``nodes`` or ``dcs``
+    requirement if it has that many members. It always meets a ``disks`` requirement, because each of its hosts has
+    a disk.
     """
     counts = {"nodes": len(spec.nodes), "dcs": len(spec.dcs)}
     return spec.traits.runs_user_files and (key == "disks" or (key, value) in counts.items())
 
 
 def load_drill(source: str | FilePath, overrides: Sequence[str] = ()) -> DrillSpec:
-    """Load a drill by its name, from any suite, or from a file. Raises ConfigError."""
+    """Load a registered drill by name, or a drill file by path. Raises ConfigError."""
     return _drill_in(drill_document(source, overrides), source, overrides)
 
 
@@ -210,7 +212,8 @@ def stored_drill(
     Raises a ConfigError that names the file or the override.
 
     Args:
-        offline: The drill will not be run, so it may refer to routes and sections that are not installed.
+        offline: Whether the drill is only being read, not run. It may then refer to client routes and configuration
+            sections whose plugins are not installed.
     """
     read = parse_document(json.dumps(document), file=file, suffix=".json")
     return validate(DrillSpec, _overridden_drill(read, overrides), context=OFFLINE if offline else None)
@@ -222,7 +225,7 @@ def preset_names() -> tuple[str, ...]:
 
 
 def drill_names() -> tuple[str, ...]:
-    """Return the names of all drills that come with Outlast, sorted."""
+    """Return the names of all drills that Outlast and its plugins provide, sorted."""
     return tuple(sorted(DRILLS))
 
 
@@ -279,7 +282,7 @@ if not TYPE_CHECKING:
 
 
 def _fitted(preset: Document, changed: Document) -> Document:
-    """Adapt a preset's ports, zones and links after its members were changed.
+    """Adapt a preset's ports, zones and links after overrides have changed its nodes, DCS members or services.
 
     Entries that the user set are not adapted, so validation reports any that refer to a missing member.
     """

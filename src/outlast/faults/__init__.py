@@ -1,1 +1,1 @@
-"""Faults. Each module injects, verifies and heals one fault."""
+"""Faults. Each ``Fault`` injects one kind of failure, verifies that it took effect, and heals it."""

@@ -1,4 +1,7 @@
-"""Classifies faults as losses, which a cluster must survive without help, or as brief disruptions."""
+"""Lists two kinds of fault: the loss of a host or a service, and brief disruptions.
+
+A cluster must recover from a loss while the fault is still in effect.
+"""
 
 from __future__ import annotations
 
@@ -41,12 +44,15 @@ BRIEF: Final = frozenset(
 )
 """The faults that are temporary by nature: deliberate stops and overloads.
 
-They are judged on the recovery after the fault ends.
+An assessment judges only how the cluster recovers after such a fault has ended.
 """
 
 
 def takes_only_its_targets(fault: str, params: Mapping[str, object]) -> bool:
-    """Return whether a fault is in ``LOSSES`` and leaves the other members connected and replicating."""
+    """Return whether a fault takes away only its targets, and leaves the other members connected and replicating.
+
+    The result is False for any fault that is not in ``LOSSES``.
+    """
     cuts_others = params.get("kind") in ("halves", "majority-ring", "replication-only")
     return (
         fault in LOSSES

@@ -23,7 +23,7 @@ from outlast.systems.registry import is_external, system
 from outlast.timeout_scaling import scaled_deadline_ns
 
 STORE_TIMEOUT_S: Final = 5.0
-"""How long to retry revoking a lease in the DCS, in seconds.
+"""How long to keep trying to revoke the powered-off node's lease in the DCS (such as etcd), in seconds.
 
 This allows the DCS to elect a new leader, in case its old leader lost power together with the node.
 """
@@ -59,9 +59,10 @@ def _has_node(on: str, spec: ClusterSpec) -> bool:
 
 
 async def skip_detection(cluster: Cluster, kind: Fault, targets: Iterable[str]) -> list[DetectionSkip]:
-    """Fast-forward a fault whose effect has been verified, and return the outcome for each database node.
+    """Make the cluster manager treat the powered-off nodes as timed out now, and return the outcome for each.
 
-    Does nothing for a fault that leaves its hosts running, or for hosts that are not database nodes.
+    Call this only after the fault's effect has been verified. It does nothing for a fault that leaves its hosts
+    running, or for hosts that are not database nodes.
     """
     if not kind.keeps_power_off or not isinstance(cluster, SkipsDetection):
         return []

@@ -1,4 +1,4 @@
-"""Lists the targets that a fault accepts in general.
+"""Lists the targets that a fault accepts, without regard to any particular cluster.
 
 ``target_validation.py`` validates a target for a particular cluster.
 """
@@ -33,7 +33,7 @@ SYMBOLIC: Final[Mapping[str, tuple[Scope, str]]] = {
     ),
     "client": (Scope.CLIENT, "the host that runs the workload"),
 }
-"""Each symbolic target, with the kinds of host that it can include and its meaning."""
+"""The targets that are named by role instead of by host name. Each maps to (kinds of host, description)."""
 
 
 def valid_targets(kind: Fault) -> dict[str, str]:

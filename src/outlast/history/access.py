@@ -1,4 +1,4 @@
-"""Which operations of a history are reads, which are writes, and which are Outlast's own probes."""
+"""Classifies a history's operations as reads, writes, or Outlast's own test requests to individual nodes."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def reads(ops: Ops, also: str = "") -> Mask:
     """Return the mask of read-only operations. A ``txn`` is read-only if none of its steps writes. O(n).
 
     Args:
-        also: The name of a workload's own read function.
+        also: One more operation name to count as a read, for a workload whose reads have a name of their own.
     """
     mask = with_function(ops, *(f for f in ops.f_names if f != "txn" and (f == also or _only_reads(f))))
     if ops.payload is not None:
@@ -54,10 +54,10 @@ def writes(ops: Ops, read_function: str = "") -> Mask:
 
 
 def without_probes(ops: Ops, mask: Mask) -> Mask:
-    """Remove Outlast's own probes, the clients pinned to one node, from ``mask``. The application's operations remain.
+    """Return ``mask`` without the operations of *probes*: the clients that Outlast pins to one node to test it.
 
-    If that would leave nothing, the pinned clients represent the application. Only the writes that a standby
-    rejected as read-only are then removed.
+    The remaining operations represent the application. If none would remain, the probes represent the application
+    instead. In that case, the only operations removed are the writes that a standby rejected as read-only.
     """
     if not ops.probes:
         return mask

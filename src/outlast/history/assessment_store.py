@@ -1,4 +1,7 @@
-"""Stores an assessment's result as one document next to its drill files. Its runs are stored separately."""
+"""Stores an assessment's result as one JSON file, in the directory that holds the assessment's drill files.
+
+The runs of those drills are stored separately.
+"""
 
 from __future__ import annotations
 
@@ -57,10 +60,8 @@ def is_in_use(folder: Path) -> bool:
 
 def load_assessment(folder: Path) -> Assessment:
     """Return a stored assessment. Raises HistoryError if its file is damaged or of a newer version."""
-    from pydantic import (
-        TypeAdapter,
-        ValidationError,
-    )  # imported late, because it is slow to import and most listings do not need it
+    # Imported late, because pydantic is slow to import and most listings do not need it.
+    from pydantic import TypeAdapter, ValidationError
 
     path = folder / FILE
     document = read_envelope(path, "assessment", VERSION).get("document")

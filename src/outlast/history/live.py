@@ -1,9 +1,9 @@
 """Reads the live status of a run: one small file in its directory, which is replaced atomically twice a second.
 
-``outlast.run.live_feed`` writes ``RUN/live.json``. Its readers include ``status``, the exporter and the live
-page. A file named ``live-run`` in a lab's directory points to the lab's newest run. The exporter's directory
-gets a copy of that file, because a host cannot see other directories of the lab. This module keeps its
-imports to a minimum.
+``outlast.run.live_feed`` writes ``RUN/live.json``. Its readers include ``status``, the exporter and the live page.
+A file named ``live-run`` in a lab's directory points to the lab's newest run. The metrics exporter gets a copy of
+that file in its own directory, because it runs on a lab host, which cannot see the lab's other directories. This
+module keeps its imports to a minimum.
 """
 
 from __future__ import annotations
@@ -52,7 +52,8 @@ class Live:
         ok, fail, info, open: The number of operations so far, by outcome.
         rate_per_s: Acknowledgements per second since the previous sample.
         outage_s: How long clients have been waiting for an acknowledgement.
-        outage_worst_s: The longest outage so far, or the downtime from the verdict once that is known.
+        outage_worst_s: The longest outage so far. Once the run has been checked, it is the downtime that the check
+            measured.
         p50_ms, p99_ms: The latency of the acknowledgements since the previous sample, or None if there were
             none.
         verdict: None until the run has a verdict.

@@ -87,7 +87,10 @@ def _written_set(members: Any) -> str:
 
 
 def map_key(text: str) -> Hashable:
-    """Return the frozen form of a decoded map's key. JSON keys are strings, so other keys were encoded as JSON."""
+    """Convert a key of a decoded JSON map to a hashable value, as ``freeze`` does.
+
+    JSON allows only strings as keys, so a key of any other type was stored as JSON text and is decoded here.
+    """
     try:
         return freeze(json.loads(text))
     except ValueError:

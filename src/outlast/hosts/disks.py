@@ -71,7 +71,7 @@ class LoopDisk:
         return self._image.exists()
 
     def volume(self, name: str) -> LoopDisk:
-        """Return the disk that is mounted at the named subdirectory of the lab's directory."""
+        """Return the disk whose mount point is the subdirectory ``name`` of the lab's directory."""
         return type(self)(self._lab_folder, name, self._lab_folder / name)
 
     async def make(self) -> None:
@@ -97,10 +97,10 @@ class LoopDisk:
         await asyncio.to_thread(self._stop)
 
     async def drop_unwritten(self) -> None:
-        """Discard the writes that were stalled at ``stop``.
+        """Discard the writes that ``stop`` held back just before it simulated the power loss.
 
-        The image is copied for the next ``start`` first. The stalled writes then drain into the old image,
-        which is thrown away.
+        First, the disk image is copied, and the next ``start`` will mount that copy. The held writes are then
+        allowed to finish. They go to the old image, which is thrown away.
         """
         if self._throttle.pace is not None:
             await self._keep()
@@ -173,7 +173,10 @@ class LoopDisk:
             self._throttle.moved(throttle.loop_below(self._place, self._image), self._init)
 
     async def _mount_in_lab(self, device: str) -> None:
-        """Mount a new device inside the lab, for runtimes whose labs do not see the machine's new mounts."""
+        """Mount a new loop device inside the lab too. This does nothing by default.
+
+        A subclass overrides it if its labs do not see mounts that are made on the machine after they start.
+        """
 
     async def sync(self) -> None:
         """Flush all pending writes to the device."""
@@ -210,7 +213,7 @@ class LoopDisk:
 
     @property
     def _init(self) -> int | None:
-        """The pid, on the machine, of a process in the host's control group. Each runtime overrides this."""
+        """The pid of a process in the host's control group, as seen from outside the lab. Subclasses override this."""
         return None
 
     async def _attach_and_mount(self) -> str:

@@ -54,10 +54,10 @@ class Queue:
     """An NFQUEUE queue in the current network namespace.
 
     Args:
-        whole: Whether to receive each packet's full contents, segmented as on the wire, instead of only its
-            id.
-        host: A pidfd of the host's init. The queue is closed when that process exits, because the queue's
-            socket would otherwise keep the host's namespace alive.
+        whole: Whether to receive each packet's full contents instead of only its id. Large packets are then split
+            into the segments that would go on the wire.
+        host: A pidfd of the init process of the lab host that receives the packets. The queue is closed when that
+            process exits, because the queue's socket would otherwise keep the host's network namespace alive.
     """
 
     def __init__(self, queue: int, *, whole: bool, host: int | None = None) -> None:
@@ -165,7 +165,10 @@ class Handler(ABC):
 
 
 class HoldInOrder(Handler):
-    """Delays packets without reordering them. Due times never decrease, so one verdict releases all due packets."""
+    """Delays packets without reordering them.
+
+    Their release times never decrease, so one batch message to the kernel releases all packets that are due.
+    """
 
     def __init__(self, queue: Queue, conditions: Conditions, rng: random.Random) -> None:
         super().__init__(queue)
@@ -185,7 +188,7 @@ class HoldInOrder(Handler):
             hold((now + delay(now), _packet_id(raw, _ID_PLACE)[0]))
 
     def release(self, now_ns: int) -> None:
-        """Release all due packets with one batch verdict."""
+        """Release all packets that are due, with one batch message to the kernel."""
         newest = None
         while self._held and self._held[0][0] <= now_ns:
             newest = self._held.popleft()[1]
@@ -290,7 +293,7 @@ def serve(handlers: Mapping[int, Handler], control: socket.socket) -> None:
 
 
 def release_all(queues: Sequence[Queue]) -> None:
-    """Release all queued packets, including any that arrive just after the rules have been removed."""
+    """Release all queued packets, including any that arrive just after the queues' firewall rules were removed."""
     until = time.monotonic() + _STRAGGLERS_S
     while True:
         for queue in queues:

@@ -22,7 +22,7 @@ BUILT_IN: Final = (
     "kubernetes",
     "_stack",
 )
-"""The package names of the built-in plugins, in the order in which their parts are listed."""
+"""The package names of the built-in plugins. Their systems, faults and so on are listed in this order."""
 
 DEFAULT_SYSTEM: Final = "patroni"
 """The name of the default system, which is also the name of the default preset."""
@@ -31,4 +31,7 @@ LISTED_FIRST: Final = {
     "workloads": "append register list-append rw-register bank counter set long-fork patients patients-read "
     "log log-group log-transactions log-churn kv",
 }
-"""For each kind of part, the names that come first in listings. Other parts follow in plugin order."""
+"""For each registry, such as ``workloads``, the space-separated names that come first in listings.
+
+The registry's other entries follow in plugin order.
+"""

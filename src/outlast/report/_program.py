@@ -89,7 +89,10 @@ class ProgramReport(Documented):
 
 
 def unobserved_failures(program: ProgramReport | None) -> str:
-    """Return the text that replaces the operation counts if Outlast could not see failed operations, or else ""."""
+    """Return the text to show instead of the operation counts, or "" if the counts can be shown.
+
+    The counts would be misleading if Outlast could not see the failed operations of the user's program.
+    """
     if program is None or program.failures_observed:
         return ""
     commits = (

@@ -55,7 +55,7 @@ class CheckResult(Documented):
 
     @property
     def allowed(self) -> str:
-        """A note that the anomalies are allowed, if the check passed despite finding some. Otherwise ""."""
+        """The phrase "all of them are allowed …" if the check passed although it found anomalies, or else ""."""
         if self.verdict is not Verdict.PASS or not self.anomalies:
             return ""
         return f"all of them are allowed {'at ' + self.consistency if self.consistency else 'here'}"
@@ -86,7 +86,11 @@ class CheckResult(Documented):
 
     @classmethod
     def from_document(cls, document: Mapping[str, Any]) -> Self:
-        """Read a stored result. Earlier releases did not store ``obstacle``, so it is inferred from the summary."""
+        """Read a stored result.
+
+        Earlier releases did not store ``obstacle`` (what hindered the check). If it is missing, it is inferred from
+        the summary.
+        """
         result = value_of(cls, document)
         summary = "" if "obstacle" in document else str(result.summary)
         if result.verdict is Verdict.INVALID and "this machine was too busy" in summary:

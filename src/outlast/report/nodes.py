@@ -59,7 +59,7 @@ def stretches(history: History, node: str, end_s: float) -> tuple[Stretch, ...]:
 
 
 def lock_stretches(history: History, end_s: float) -> tuple[tuple[float, float, str], ...]:
-    """Return (start_s, end_s, holder) for each period of the leader lock in the DCS.
+    """Return (start_s, end_s, holder) for each period in which the holder of the DCS's leader lock did not change.
 
     The holder is "" while the lock was free, and "?" while the DCS was unreachable.
     """
@@ -136,7 +136,7 @@ def lags(history: History) -> dict[str, tuple[F64, F64]]:
 
 
 def _head_at(heads: list[tuple[float, int, int]], at_s: float) -> float | None:
-    """Return the primary's position at a time, or None if it is unknown.
+    """Return the primary's WAL position at ``at_s``, or None if it is unknown.
 
     The position is interpolated between two samples on the same timeline, or else taken from a recent sample.
     """
@@ -151,7 +151,7 @@ def _head_at(heads: list[tuple[float, int, int]], at_s: float) -> float | None:
 
 
 def _leading(primaries: Iterable[NodeObservation]) -> list[NodeObservation]:
-    """Return the primaries' observations in time order, without those from a timeline that was already superseded."""
+    """Sort observations of primaries by time, and drop any that was made after a newer timeline had been seen."""
     newest, leaders = 0, []
     for look in sorted(primaries, key=lambda each: each.at_ns):
         if look.timeline >= newest:

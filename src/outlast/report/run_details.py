@@ -1,4 +1,4 @@
-"""The sections that the full report of a run adds to its short verdict on a terminal."""
+"""The detailed sections of a run's terminal report, which the full report adds to the short verdict."""
 
 from __future__ import annotations
 
@@ -50,7 +50,10 @@ def fault_line(fault: FaultReport) -> str:
 
 
 def operator_lines(run: RunReport) -> list[str]:
-    """Return a line for each action that Outlast took in place of a human operator, and one for disabled actions."""
+    """Return a line for each action that Outlast took in place of a human operator.
+
+    If any such actions were turned off, a final line lists them.
+    """
     lines = [f"at {action.at_s:.1f} s, {action.summary}" for action in run.operator.actions]
     return lines + [f"turned off: {', '.join(run.operator.off)}"] * bool(run.operator.off)
 

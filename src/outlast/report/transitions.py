@@ -11,7 +11,9 @@ TRANSITIONS_MAX: Final = 500
 
 
 def transitions(history: History) -> tuple[dict[str, JSON], ...]:
-    """Return each source's first observation of each node, and every later one that differs. O(n log n).
+    """Return the first observation of each node, and every later one in which its role or state changed. O(n log n).
+
+    Observations from different sources, such as the node itself and the DCS, are tracked separately.
 
     Each entry has the key ``at_s`` and these fields of ``NodeObservation``: ``node``, ``source``, ``role``
     and ``state``. Only the first ``TRANSITIONS_MAX`` entries are returned.

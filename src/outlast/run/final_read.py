@@ -61,11 +61,11 @@ def final_reader(
     recovered: bool,
     excused: Collection[str] = (),
 ) -> FinalReader:
-    """Return the reader for a drill's writes.
+    """Return the object that reads back, at the end of a run, what the drill's workloads wrote.
 
     Args:
-        routed: The configuration of each workload's first worker. ``FinishedLoad`` describes the other
-            arguments.
+        routed: The configuration of each workload's first worker process. For the other arguments, see
+            ``FinishedLoad``.
     """
     workloads = [WORKLOADS[name] for name in drill.workload]
     return FinalReader(FinishedLoad(cluster, workloads, routed, folder, recovered, excused))
@@ -98,9 +98,9 @@ def _restorer(drill: DrillSpec, cluster: Cluster) -> ReadsRestores:
 
 
 def _stand_in(cluster: Cluster) -> Workload:
-    """Return the first workload that can reach a cluster.
+    """Return the first registered workload that can connect to the cluster, or else a plain ``RoutedWorkload``.
 
-    A drill without a workload uses this stand-in to compare the nodes' data.
+    A drill that has no workload borrows the result's ``read_back`` method to compare the nodes' data.
     """
     for workload in WORKLOADS.values():
         with suppress(UnavailableError):

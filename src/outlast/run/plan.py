@@ -22,12 +22,16 @@ class PlannedInjection:
 
     Attributes:
         at_s: The time of the injection, in seconds from the start of the workload.
-        on: A symbolic target, or the name of a node.
-        heal: ``after_failover``, ``end``, ``never``, or the number of seconds after the injection.
-        fast_forward: Whether failure detection is skipped if the fault powers a node off.
-        worst_timing: Whether the step waits for the moment at which detection takes longest.
+        on: The target: a role such as ``primary`` or ``one-standby``, or the name of a node.
+        heal: When to heal the fault: ``after_failover``, ``end``, ``never``, or a number of seconds after the
+            injection.
+        fast_forward: Whether to skip the time that the cluster manager needs to notice the failure. This applies
+            only if the fault powers a node off.
+        worst_timing: Whether the fault is injected at the moment from which the cluster manager takes longest to
+            detect it.
         sequential: Whether the step waits until the cluster has recovered from the earlier steps.
-        is_held: Whether the healing waits until the clients have recovered or the downtime limit has passed.
+        is_held: Whether the fault stays in effect beyond its ``heal`` time, until the clients have recovered or the
+            downtime limit has passed.
     """
 
     at_s: float
@@ -83,8 +87,9 @@ def make_plan(drill: DrillSpec) -> tuple[PlannedInjection, ...]:
 def _is_held(entry: TimelineEntry, drill: DrillSpec) -> bool:
     """Return whether the healing of an entry's fault must wait for the clients to recover.
 
-    The drill's ``unaided`` setting decides, if it is set. Otherwise the healing waits for ``heal:
-    after_failover``, and for a fault in ``LOSSES`` whose entry has no explicit ``heal``.
+    The drill's ``unaided`` setting decides, if it is set. Otherwise the result is True in two cases: the entry has
+    ``heal: after_failover``, or it has no explicit ``heal`` and its fault takes away a host or a service (see
+    ``LOSSES``).
     """
     if entry.fault is None:
         return False

@@ -1,4 +1,4 @@
-"""Ensures that a run can pass only if exactly one check evaluates each limit that its drill sets."""
+"""Keeps a run from passing unless each limit that its drill sets was evaluated by exactly one check."""
 
 from __future__ import annotations
 
@@ -42,7 +42,9 @@ def check_limits_on(drill: DrillSpec, spec: ClusterSpec) -> None:
 
 
 def unjudged_limits(stated: Mapping[str, object], finding_names: Collection[str]) -> list[Finding]:
-    """Return an ``unknown`` finding if any limit that is set does not have exactly one finding, or else [].
+    """Verify that each limit in ``stated``, the limits that a drill sets, produced exactly one finding.
+
+    Return [] if so. Otherwise, return one ``unknown`` finding that lists the limits that did not.
 
     This inspects the actual findings, so it also detects a check that was left out by mistake.
     """

@@ -16,8 +16,8 @@ class ProgramFailure:
     Attributes:
         mode: The failure, with the drill that injects it.
         spec: The cluster, with any changes that this failure requires.
-        commit_wait_s: How long the fault may block writes while it waits for the application to commit, or 0. This
-            time is added to the downtime limit.
+        commit_wait_s: Some faults wait for the application to commit, and may block writes meanwhile. This is the
+            longest such wait in seconds, or 0. It is added to the downtime limit.
     """
 
     mode: FailureMode

@@ -1,8 +1,8 @@
 """The base class of clusters whose members elect a leader among themselves.
 
-Reports use the same terms for all systems: the leader is the ``primary``, each follower is a ``standby``, the
-term is the timeline, and the commit index is the LSN. A subclass defines how to probe a member, start it, and
-transfer leadership.
+Reports use PostgreSQL's vocabulary for all systems: the leader is called the ``primary``, each follower a
+``standby``, the Raft term the timeline, and the commit index the LSN. A subclass defines how to probe a member,
+start it, and transfer leadership.
 """
 
 from __future__ import annotations
@@ -37,18 +37,18 @@ class ConsensusCluster(MemberCluster):
 
     @abstractmethod
     async def content(self, node: str, position: int) -> NodeContent | None:
-        """Return a member's contents, or None if it has not yet applied ``position``."""
+        """Return the data that a member holds, or None if it has not yet applied the log up to index ``position``."""
 
     async def start_process(self, node: NodeSpec, process: str) -> None:
         """Start the server, which is a member's only process."""
         await self.start_server(node)
 
     async def dcs_leader(self) -> str | None:
-        """Return the leader, because the cluster is its own consensus store."""
+        """Return this cluster's leader. The cluster has no separate DCS, so it counts as its own DCS."""
         return await self.primary()
 
     async def leader_record(self) -> str | None:
-        """Return the leader that a majority follows in the same term, or None if there is none."""
+        """Return the member that a majority of members name as the leader of the same Raft term, or else None."""
         looks = [look for look in (await self._looks()).values() if look is not None and look.leader]
         votes: dict[tuple[str, int], int] = {}
         for look in looks:
@@ -95,7 +95,10 @@ class ConsensusCluster(MemberCluster):
         return await self._until_leads(to, leader)
 
     async def failover(self, target: str | None) -> str:
-        """Wait for an election, and then transfer leadership to the target if another member won."""
+        """Wait for an election, transfer leadership to ``target`` if another member won, and return the leader.
+
+        If ``target`` is None, leadership is transferred to the first healthy follower.
+        """
 
         async def nobody() -> str:
             return "" if await self.leader_record() else "no member is recognized as leader by a majority"

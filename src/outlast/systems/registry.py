@@ -1,4 +1,4 @@
-"""The systems that plugins offer, by name."""
+"""The registry of systems: the kinds of cluster, such as ``patroni`` or ``etcd``, that plugins provide."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def system_names() -> tuple[str, ...]:
 
 
 def system(name: str) -> System[Any]:
-    """Return a system by name. Raises UnavailableError, which lists the systems that exist."""
+    """Return a system by name. If the name is unknown, raise an UnavailableError that lists the known systems."""
     if name in SYSTEMS:
         return SYSTEMS[name]
     if (runtime := adopter(name)) is None:

@@ -1,4 +1,4 @@
-"""Describes what each action on the page would do, and builds the command that performs it."""
+"""Describes what each action in the web interface would do, and builds the command that performs it."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class Intent:
 
 
 async def switchover_intent(lab: str, target: str | None) -> Intent:
-    """Return the intent for a switchover. Raises OutlastError if the system does not support one."""
+    """Describe a switchover and build its command. Raises OutlastError if the system does not support one."""
     cluster = _switchable(lab, "switchover", target)
     primary = await cluster.primary() if isinstance(cluster, HasPrimary) else None
     to = target or "a standby chosen by the cluster manager"
@@ -73,7 +73,7 @@ async def failover_intent(lab: str, target: str | None) -> Intent:
 
 
 async def injection_intent(lab: str, name: str, on: str, params: Mapping[str, JSON]) -> Intent:
-    """Return the intent for injecting a fault. Its description names the nodes that the target resolves to now."""
+    """Describe a fault injection and build its command. The description names the hosts that ``on`` selects now."""
     cluster = lookup.attach(lab, lookup.LOOK)
     kind = adapted(fault(name), cluster)
     given = with_defaults(kind, params)
@@ -113,7 +113,7 @@ async def injection_intent(lab: str, name: str, on: str, params: Mapping[str, JS
 
 
 async def healing_intent(lab: str) -> Intent:
-    """Return the intent for healing all active faults."""
+    """Describe the healing of all active faults, and build the command that does it."""
     cluster = lookup.attach(lab, lookup.LOOK)
     open_ = [
         f"{entry.injection.fault} on {', '.join(entry.injection.targets)}"
@@ -129,7 +129,7 @@ async def healing_intent(lab: str) -> Intent:
 def drill_intent(
     name: str, lab: str | None, system: str | None, sets: Sequence[str], seed: int | None
 ) -> Intent:
-    """Return the intent for running a drill, on ``lab`` or else on a temporary lab."""
+    """Describe a drill and build the command that runs it: on ``lab``, or on a temporary lab if ``lab`` is None."""
     if name not in drill_names():
         raise ConfigError(f"unknown drill {name}", hint="list the drills with GET /api/v1/drills")
     if system is not None and system not in preset_names():

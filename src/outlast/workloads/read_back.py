@@ -1,4 +1,6 @@
-"""Reads back what a routed workload wrote. In a lab, it runs on the clients' host.
+"""Reads back the data that a workload wrote, through the workload's own client protocol.
+
+This is for subclasses of ``RoutedWorkload``. In a lab, this module runs as a program on the clients' host:
 
 python -m outlast.workloads.read_back CONFIG.json OUT.npz
 """
@@ -33,9 +35,10 @@ async def read_back(config: WorkerConfig) -> Contents:
 
 
 class ExternalFinalRead:
-    """The final read on an external cluster, which runs in this process.
+    """Reads back a workload's data at the end of a run, from a cluster that Outlast did not create.
 
-    The cluster's nodes cannot be queried individually, so they are not compared.
+    The read runs in this process instead of on a lab host. The cluster's nodes cannot be queried individually, so
+    they are not compared.
     """
 
     def __init__(self, config: WorkerConfig) -> None:
@@ -56,7 +59,7 @@ class ExternalFinalRead:
 
 
 def main(arguments: list[str]) -> int:
-    """Do the final read for one configuration file, and write the arrays to the output file."""
+    """Read back the data of the workload that CONFIG.json describes, and save it as arrays in OUT.npz."""
     if len(arguments) != 2:
         print("usage: python -m outlast.workloads.read_back CONFIG.json OUT.npz", file=sys.stderr)
         return ConfigError.exit_code

@@ -1,8 +1,8 @@
 """ReadIndex: linearizable reads that do not write a log entry.
 
-The leader records its commit index, and confirms with one round of heartbeats that it is still the leader.
-The read can be served once that index has been applied. Concurrent reads share rounds, because confirming a
-read also confirms all earlier ones. Each read takes amortised O(1) time here. Source: thesis §6.4.
+The leader records its commit index, and confirms with one round of heartbeats that it is still the leader. The read
+can be served once that index has been applied. Concurrent reads share rounds, because confirming a read also
+confirms all earlier ones. Each read takes amortised O(1) time here. Source: Ongaro's Raft thesis, §6.4.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ class PendingRead:
 
     Attributes:
         index: The commit index when the read was queued.
-        round: The context that identifies the round in heartbeats and their replies.
+        round: An identifier for the round of heartbeats. The heartbeats carry it, and the replies repeat it.
         acks: The nodes that have acknowledged the round.
     """
 
@@ -65,7 +65,7 @@ class PendingReads:
 
     @property
     def last_round(self) -> bytes:
-        """The context of the newest pending round, which heartbeats carry. It is empty if no read is pending."""
+        """The identifier of the newest pending round of heartbeats, or b"" if no read is pending."""
         return self._queue[-1].round if self._queue else b""
 
     def __len__(self) -> int:

@@ -39,9 +39,9 @@ _RETRY_S: Final = 0.5
 async def metadata(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """Return the live brokers, the leaders and the topics. Auto-create requested topics where that is allowed.
 
-    Raises ProtocolError, which closes the connection, if a node that has not joined the cluster is asked for
-    all topics. That response has no field for an error, and an empty list would make clients forget their
-    topics.
+    Raises ProtocolError, which closes the connection, if a node that has not joined the cluster is asked for all
+    topics. The response to such a request has no field for an error, and an empty list would make clients forget
+    their topics.
     """
     if request.topics is None:
         if not broker.has_joined:
@@ -82,7 +82,10 @@ async def metadata(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
 
 
 def _refuse_topic_ids(request: Any, types: ModuleType) -> Any:
-    """Refuse a request that has a topic ID or lacks a name. Kafka too accepts IDs only from version 12."""
+    """Return INVALID_REQUEST for a request in which a topic has an ID or has no name.
+
+    Kafka itself accepts topic IDs only from version 12 of this request.
+    """
     return make(
         types.MetadataResponse,
         throttle_time=NO_THROTTLE,
@@ -171,7 +174,7 @@ def _cluster_operations() -> int:
     return (
         _bits(_TOPIC_OPERATIONS["describe"])
         + _bits((*_TOPIC_OPERATIONS["alter"], _CLUSTER_ACTION)) * user.cluster.allows("alter")
-        # This requires permission to create a topic of any name.
+        # The cluster-wide Create operation is granted only to a user who may create topics with any name.
         + _bits(_TOPIC_OPERATIONS["create"]) * user.topics.allows("create")
         + _bits((_IDEMPOTENT_WRITE,)) * any(user.topics.allowed["write"])
     )

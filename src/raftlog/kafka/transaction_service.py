@@ -28,7 +28,10 @@ log = logging.getLogger("raftlog")
 _EXPIRY_S: Final = 0.5
 _RESEND_S: Final = 0.02
 _ARRIVAL_S: Final = 0.02
-"""How long ``drain()`` waits for the EndTxn of a client that has just found this node to be the coordinator."""
+"""How long ``drain()`` waits for an EndTxn request that may still be on its way, in seconds.
+
+A client may have just learned that this node is the coordinator.
+"""
 _DRAIN_S: Final = 1.0
 _NO_CONNECTION: Final = -1
 """A value for ``Origin.token`` that matches no connection."""
@@ -58,7 +61,8 @@ class TransactionService:
         )
         """Why this cluster does not support transactions, or "" if it does.
 
-        A single entry ends a transaction, so all of its partitions must be in the same shard.
+        A single Raft log entry ends a transaction, so all of the transaction's partitions must be in the same
+        shard.
         """
         self.listeners: list[Iterable[ProducerConnection]] = []
         """The open connections of each listener."""
@@ -81,11 +85,15 @@ class TransactionService:
         return ""
 
     async def write(self, command: bytes) -> Outcome:
-        """Commit a command, and return its outcome with the errors that clients expect from a coordinator."""
+        """Commit a command to the log, and return its outcome. Errors are mapped to Kafka's coordinator errors."""
         return _for_clients(await self._ready_loop.commit(command))
 
     async def end(self, name: str, who: ProducerEpoch, origin: Origin, *, commit: bool) -> Outcome:
-        """Commit or abort a transaction, even if this node loses leadership meanwhile, since kafkajs does not retry."""
+        """Commit or abort a transaction.
+
+        If this node loses leadership meanwhile, it forwards the command to the new leader, because the kafkajs
+        client does not retry the request.
+        """
         is_responsible = self._leadership.led_recently
         self._ending += 1
         try:
@@ -113,7 +121,8 @@ class TransactionService:
             found = self._machine.transactions.to_end(name, who, origin, commit=commit)
             if isinstance(found, Outcome):
                 return found
-            # With this origin the command cannot end a later transaction, however late or often it arrives.
+            # This origin ties the command to the transaction that is open now. However late or often the command
+            # arrives, it cannot end a later transaction.
             pinned = Origin(_NO_CONNECTION, found.index)
             self._ready_loop.forward(transactions.end(name, who, now_ms(), pinned, commit=commit))
             await asyncio.sleep(_RESEND_S)
@@ -125,7 +134,7 @@ class TransactionService:
         self._retire_connections()
 
     def _applied(self) -> None:
-        """Repeat ``_retire_connections()`` when this leader applies its term's first entry.
+        """Call ``_retire_connections()`` again when this leader applies the first log entry of its own Raft term.
 
         Earlier entries, which were not yet applied at the election, may have begun more transactions.
         """
@@ -136,10 +145,11 @@ class TransactionService:
                 self._retire_connections()
 
     def _retire_connections(self) -> None:
-        """Close the connections that cannot end the transactions that this leader has inherited.
+        """Close the client connections over which a transaction that began under an earlier leader cannot be ended.
 
-        Clients keep connections to followers open. An EndTxn on such a connection would be rejected as stale,
-        and kafkajs does not resend it. kafkajs does, however, replace a connection that was closed beforehand.
+        A client may have connected while this node was still a follower, before its transaction began. An EndTxn on
+        such a connection would be rejected as stale, and the kafkajs client would not resend it. If the connection
+        is closed beforehand, kafkajs opens a new one instead.
         """
         inherited = self._machine.transactions.open()
         newest = max((transaction.index for transaction in inherited), default=0)

@@ -1,8 +1,9 @@
 """Connections to peers. Raft messages are sent on outgoing connections and received on incoming connections.
 
-With several shards, their frames for one peer are buffered and written together, before a WAL write or in the
-next iteration of the event loop. The node never waits for a peer that is not reading. Once the send buffer
-exceeds a limit, frames are dropped and the core is notified, so that it goes back to probing.
+If the node has several shards, all their frames for one peer are buffered and written together, before a WAL write
+or in the next iteration of the event loop. The node never waits for a peer that is not reading. Once the send
+buffer exceeds a limit, frames are dropped and the Raft core is notified, so that the leader finds out again where
+that peer's log ends.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 class Receiver(Protocol):
-    """A shard, as the transport sees it."""
+    """The methods that the peer connections call on a shard (one of this node's Raft groups)."""
 
     def receive(self, messages: list[Message]) -> None:
         """Process messages from a peer."""
@@ -57,14 +58,17 @@ class Receiver(Protocol):
 
 
 def _store_in(hello: dict[str, Any]) -> str:
-    """Return the store id in a HELLO, or "" if the peer's version does not identify members by their store."""
+    """Return the id of the peer's data directory (its *store*) from the peer's HELLO handshake.
+
+    The result is "" if the peer runs an older version, which does not identify members by their data directories.
+    """
     return str(hello["store"]) if hello.get("names_stores") else ""
 
 
 class PeerLink:
     """The outgoing connection to one peer, which is reopened whenever it is lost.
 
-    Only a HELLO is sent until the peer has reported its version.
+    Nothing but the HELLO handshake frame is sent until the peer has replied with its version.
 
     Args:
         node: The peer's id.
@@ -159,7 +163,7 @@ class PeerLink:
             self._peers.lost(self.node)
 
     def drop_if_outdated(self) -> None:
-        """Close the connection if the peer's version is too old for the log."""
+        """Close the connection if the peer's software is too old to read the commands in this node's log."""
         if self._writer is not None and not self._peers.version.admits(self._version):
             self._writer.close()  # flush() writes nothing to a writer that is closing.
 
@@ -257,9 +261,10 @@ class Peers:
     """The connections to and from all peers.
 
     Args:
-        identity: The content of this node's HELLO, including its cluster, id, store and format.
+        identity: The content of this node's HELLO, including its cluster name, node id, data directory id
+            (``store``) and format version.
         credentials: The credentials for mutual TLS, or None for plaintext.
-        version: Tracks the command version that each peer reports.
+        version: Tracks which version of the log's commands each peer says that it supports.
     """
 
     def __init__(
@@ -269,7 +274,7 @@ class Peers:
         self.hello = frame(FrameKind.HELLO, json.dumps(identity).encode())
         self.links: dict[int, PeerLink] = {}
         self.members: dict[int, str] = {}
-        """The store id of each member for which one is on record, by node id."""
+        """The id of each member's data directory, by node id. Members with no such id on record are absent."""
         self.inbound: set[InboundPeer] = set()
         self._stores: dict[int, str] = {}
         self.shards: Sequence[Receiver] = ()
@@ -309,7 +314,7 @@ class Peers:
 
         Args:
             addresses: The host:port of each peer, by node id.
-            stores: The store ids that are on record, by node id.
+            stores: The recorded id of each member's data directory, by node id.
         """
         self.members = stores
         for node in list(self.links):
@@ -321,7 +326,7 @@ class Peers:
             self.links[node].check_store(stores.get(node))
 
     def hello_to(self, node: int) -> bytes:
-        """Return the HELLO frame for a peer, which includes the store id that this node has on record for that peer."""
+        """Return the HELLO frame for a peer. It includes the data directory id that is on record for that peer."""
         hello = {**self.identity, "knows": self.members.get(node, "")}
         return frame(FrameKind.HELLO, json.dumps(hello).encode())
 
@@ -331,7 +336,7 @@ class Peers:
             shard.unreachable(node)
 
     async def store_of(self, node: int, address: str, timeout_s: float) -> str:
-        """Return the store id of the node at ``address``, retrying while it may still be starting.
+        """Ask the node at ``address`` for the id of its data directory. Retry, because the node may still be starting.
 
         Raises RaftlogError if it does not respond within ``timeout_s``, is not the expected node, or runs a
         version that is too old.
@@ -397,7 +402,10 @@ class Peers:
         return {peer.hello["node"]: peer.hello for peer in self.inbound if peer.hello}
 
     def hear_version(self, node: int, version: int) -> str:
-        """Record a peer's command version. Return an error message if it is too old for the log, or else ""."""
+        """Record which version of the log's commands a peer supports.
+
+        Return an error message if that version is too old to read this node's log, or else "".
+        """
         self.version.heard[node] = version
         if self.version.admits(version):
             return ""
@@ -405,7 +413,10 @@ class Peers:
         return f"node {node} supports command version {version}, but the log requires version {needed}; upgrade it"
 
     def drop_outdated(self) -> None:
-        """Disconnect the peers that are now too old for the log. They receive the reason when they reconnect."""
+        """Disconnect the peers whose software is too old to read the commands that the log now holds.
+
+        They are told the reason when they reconnect.
+        """
         for link in self.links.values():
             link.drop_if_outdated()
         for peer in list(self.inbound):
@@ -415,7 +426,7 @@ class Peers:
     def send(self, shard: int, messages: list[Message]) -> None:
         """Send a shard's messages. Those that cannot be sent are dropped.
 
-        Dropped appends and heartbeats are reported to the core.
+        If an append or a heartbeat is dropped, the shard is told that the recipient is unreachable.
         """
         sender, was_flushed = self.shards[shard], not self._unflushed
         for message in messages:

@@ -1,4 +1,7 @@
-"""Verifies in the background the files that startup did not read, to find corruption while good replicas exist."""
+"""Verifies, in the background, the partition files that were not read at startup.
+
+The aim is to find corruption while other nodes still have good copies.
+"""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ _REPLACE: Final = (
 
 
 class ShardLog:
-    """The implementation of the core's Storage for one shard. Only Wal modifies its entries.
+    """One shard's log, as the Raft core reads it through its ``Storage`` interface. Only ``Wal`` modifies entries.
 
     Args:
         point: The position of the shard's newest snapshot. The entries that it covers may have been dropped.
@@ -38,7 +38,7 @@ class ShardLog:
         self._places = array("Q")
         """The location of each entry from _start + 1 onwards, packed as ``segment sequence << 32 | offset``."""
         self._term_starts: list[tuple[int, int]] = []
-        """The first index and the term of each run of entries with the same term. A log has few such runs."""
+        """(first index, Raft term) for each series of consecutive entries with the same term. There are few of them."""
         self._cache: list[Entry] = []
         self._cache_bytes = 0
 
@@ -211,6 +211,6 @@ class ShardLog:
         keep = bisect_right(self._term_starts, index + 1, key=lambda run: run[0]) - 1
         self._term_starts = self._term_starts[max(0, keep) :]
         self._start, self._start_term = index, term
-        # Raise the commit index, because once the entries are deleted from disk, it is the only evidence that
-        # a snapshot must cover them.
+        # Raise the commit index to ``index``. Once the entries are deleted from disk, only the commit index tells
+        # recovery that a snapshot must cover them.
         self.hard = replace(self.hard, commit=max(self.hard.commit, index))

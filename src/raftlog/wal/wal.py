@@ -78,7 +78,7 @@ class Wal:
         self._to_remove: deque[tuple[int, int]] = deque()
         """Pairs of sequence numbers: a segment to delete, and the segment whose header must be durable first."""
         self._created = 0
-        """The last segment whose header is durable."""
+        """The sequence number of the last segment whose header is durable."""
         folder.mkdir(parents=True, exist_ok=True)
         self._recover()
 
@@ -144,7 +144,10 @@ class Wal:
     # --- writing ------------------------------------------------------------------------------------------
 
     def stage(self, writes: Iterable[ShardWrite]) -> bytes:
-        """Add a batch to the logs in memory, and return the bytes for ``write()``, which must not be running."""
+        """Add a batch to the logs in memory, and return the bytes to pass to ``write()``.
+
+        Do not call this while ``write()`` is running.
+        """
         if self._offset >= self._segment_bytes:
             self._roll()
         self._batch += 1
@@ -220,8 +223,8 @@ class Wal:
         log = self.logs[shard]
         index = min(index, log.point.index)
         if index < log.first_index:
-            # The entries are already dropped. The request may have been repeated on every tick while the
-            # writer was busy, and a repeat must not start another segment.
+            # The entries are already dropped. Compaction may have been requested on every tick while the writer was
+            # busy, and a repeated request must not start another segment.
             return 0
         log.drop_through(index)
         is_empty = all(other.oldest_segment is None for other in self.logs)

@@ -1,4 +1,4 @@
-"""Adds a note to an outage that exceeded its limit and lasted until Outlast healed the fault or took another step."""
+"""Adds a note to a failed outage check if the outage lasted until Outlast healed the fault or began another step."""
 
 from __future__ import annotations
 
@@ -10,14 +10,15 @@ from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import Ending, History
 
 HEALED_MEANWHILE: Final = "healed_meanwhile"
-"""A key in the details of the outage check's first evidence, set if the outage lasted until a fault was healed.
+"""A key in ``Evidence.details`` that marks an outage which lasted until Outlast healed a fault.
 
-The downtime is then only a lower bound.
+It is set on the outage check's first piece of evidence. The measured downtime is then only a lower bound.
 """
 LATER_STEP: Final = "later_step"
-"""A key in the details of the outage check's first evidence, set if a later drill step may have ended the outage.
+"""A key in ``Evidence.details`` that marks an outage which a later step of the drill may have ended.
 
-The value names the last step that began while the outage was over its limit, such as a switchover back.
+It is set on the outage check's first piece of evidence. The value names the last step, such as a switchover, that
+began while the outage was over its limit.
 """
 
 

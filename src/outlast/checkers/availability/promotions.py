@@ -16,10 +16,9 @@ from outlast.units import NS_PER_S
 
 
 def _first_seen(history: History) -> dict[tuple[str, int], int]:
-    """Map each (node, timeline) to the time at which the node was first seen as its primary, earliest first.
+    """Map each (node, timeline) to the time when the node was first seen as primary on that timeline, in time order.
 
-    If the servers do not report timelines, each node that becomes the primary is assumed to start the next
-    one.
+    If the servers do not report timelines, each promotion is assumed to start a new timeline.
     """
     first: dict[tuple[str, int], int] = {}
     roles: dict[str, str] = {}
@@ -73,7 +72,7 @@ class UnplannedPromotions:
     name: ClassVar[str] = "unplanned_promotions"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Count the unplanned promotions. O(observations + faults).
+        """Count the unplanned promotions. O(n log n) in the observations, plus O(promotions · faults).
 
         The verdict is ``unknown`` if no primary was observed.
         """
@@ -126,7 +125,7 @@ class LeaderChanges:
     name: ClassVar[str] = "leader_changes"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Count the changes, and list who took over from whom as evidence. O(observations).
+        """Count the changes, and list who took over from whom as evidence.
 
         It is not a change if the same node leads two consecutive timelines. The verdict is ``unknown`` if no
         leader was observed.

@@ -38,21 +38,21 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 ILLEGAL: Final = -1
-"""The result of a transition if the call is not legal in the state."""
+"""The value that stands in for the next state when an operation is not legal in the current state."""
 
 OPEN: Final = 1 << 62
 """A position after the last event, used as the completion of an operation that never completes."""
 
 BYTES_PER_CONFIGURATION: Final = 130
-"""The memory, in bytes, that one cached configuration takes in a set of integers.
+"""The bytes that one visited search state (a *configuration*) takes in the cache, which is a set of integers.
 
 It was measured with CPython 3.11 on random histories.
 """
 
 _EAGER_STEPS: Final = 5_000
-"""The base number of configurations to explore depth-first before restarting level by level.
+"""The base number of search steps to take depth-first, before the search restarts in its breadth-first mode.
 
-The search may explore two more for each operation. See ``_start_levels``.
+Two more steps are allowed for each acknowledged operation. ``_start_levels`` describes the breadth-first mode.
 """
 
 _STATE_BITS: Final = 24
@@ -78,10 +78,10 @@ class Crashed:
     """A group (*class*) of operations that make the same call and whose outcome is unknown (*crashed*).
 
     Attributes:
-        call: The code of the call.
+        call: The integer that encodes the call: the operations' function together with its value.
         invoked: The positions of their invocations, in ascending order.
         ops: Their indices in the history, in the same order.
-        shift: The bit offset of this class's count in a configuration's ``used``.
+        shift: The bit offset in ``SearchFrame.used`` of the count of this group's linearized operations.
     """
 
     call: int
@@ -97,7 +97,7 @@ class Crashed:
 
 @dataclass(slots=True)
 class SearchFrame:
-    """A configuration on the current search path, with the choices that remain to be tried from it.
+    """One step on the search path: the operations linearized so far, the resulting state, and the untried choices.
 
     Attributes:
         used: How many operations with an unknown outcome (*crashed*) have been linearized, packed into one bit
@@ -121,7 +121,11 @@ class SearchFrame:
     ``low`` and ``mask`` already include these reads.
     """
     last: int = -1
-    """The choice being explored: an acknowledged operation's number, or −2 − k for class k of crashed operations."""
+    """The choice that is being explored from this frame.
+
+    It is the number of an acknowledged operation, or −2 − k for an operation with an unknown outcome from the group
+    ``Search.crashed[k]``.
+    """
     crashed_tried: bool = False
 
 
@@ -152,9 +156,9 @@ class Search:
     rows: list[TransitionRow]
     targets: list[int]
     order: Sequence[Any] | None = None
-    """For each state, a value that no call decreases, or None if the model has no such value.
+    """For each state, a value that no operation can decrease, such as a growing counter's. None if there is none.
 
-    A configuration is abandoned if a pending operation is legal only in a state with a smaller value.
+    A search path is abandoned if a pending read is legal only in a state with a smaller value.
     """
     steps: int = 0
     furthest: int = -1
@@ -166,12 +170,18 @@ class Search:
     stack: list[SearchFrame] = field(default_factory=list)
     seen: set[int] = field(default_factory=set)
     seen_using: dict[int, list[int]] = field(default_factory=dict)
-    """For each configuration that was reached using crashed operations, the ``used`` counts of each visit."""
+    """The visited search states that were reached by linearizing operations with an unknown outcome.
+
+    Each maps to the ``SearchFrame.used`` counts of its visits.
+    """
     later: list[SearchFrame] = field(default_factory=list)
-    """The configurations that are deferred to the next level, which linearizes one more crashed operation."""
+    """The frames that are deferred to the next level, which may linearize one more operation of unknown outcome."""
     level: list[SearchFrame] = field(default_factory=list)
     by_level: bool = False
-    """Whether the search is breadth-first in the number of crashed operations used. See ``_start_levels``."""
+    """Whether the search is breadth-first in the number of linearized operations of unknown outcome.
+
+    See ``_start_levels``.
+    """
     _guards: int = 0
     _started: bool = False
 
@@ -191,11 +201,11 @@ class Search:
 
     @property
     def placed(self) -> int:
-        """The number of acknowledged operations, counted from the first, that the current path has all linearized."""
+        """The largest n such that the current path has linearized all of the first n acknowledged operations."""
         return self.stack[-1].low if self.stack else 0
 
     def run(self, budget: int) -> bool | None:
-        """Explore up to ``budget`` more configurations.
+        """Continue the search for up to ``budget`` more steps.
 
         Return whether the object is linearizable, or None if that is still undecided. One step takes about 2
         µs, plus time proportional to the number of concurrent operations.
@@ -249,7 +259,9 @@ class Search:
                 before = frame.state
             packed = (mask << _STATE_BITS | state) << _LOW_BITS | low
             if packed in seen:
-                continue  # an earlier visit used no crashed operations, so it dominates this visit
+                # An earlier visit reached this state without any operation of unknown outcome, so this visit cannot
+                # find anything new.
+                continue
             if used:
                 if self._dominated(packed, used):
                     continue
@@ -261,10 +273,10 @@ class Search:
     def _start_levels(self) -> None:
         """Restart the search, breadth-first in the number of crashed (unacknowledged) operations that are linearized.
 
-        Each such number is a *level*. All configurations that use k crashed operations are explored before any
-        that uses k + 1. Trying crashed operations as soon as the search is stuck is fast if they explain the
-        reads. If they do not, the search enumerates every way of using them. When it goes by levels, nearly all
-        of those ways are dominated by a configuration from a lower level.
+        Each such number is a *level*. All configurations that use k crashed operations are explored before any that
+        uses k + 1. Trying crashed operations as soon as the search is stuck is fast if they explain the reads. If
+        they do not, the search enumerates every way of using them. A search by levels can skip nearly all of those
+        ways, because it has already reached the same configuration with fewer crashed operations.
         """
         for known in (self.stack, self.seen, self.seen_using, self.later, self.level):
             known.clear()
@@ -320,7 +332,7 @@ class Search:
                 taken >> offset & 1 and earlier[calls[low + offset]] != before
                 for offset in range(taken.bit_length())
             ):
-                # The crashed operation made a read legal, so it is not redundant.
+                # The previous operation, whose outcome is unknown, made a read legal, so it is not redundant.
                 before = -1
             else:
                 choices = [op for op in choices if earlier[calls[op]] != row[calls[op]]]
@@ -360,9 +372,10 @@ class Search:
         return choices
 
     def _dominated(self, packed: int, used: int) -> bool:
-        """Return whether an earlier visit to this configuration used at most as many crashed operations of every class.
+        """Return whether an earlier visit to the search state ``packed`` makes this visit redundant.
 
-        Otherwise, record this visit.
+        ``used`` counts the linearized operations of unknown outcome, for each group of equal calls. The visit is
+        redundant if an earlier one used no more from any group. If it is not redundant, it is recorded.
         """
         entered = self.seen_using.setdefault(packed, [])
         guards = self._guards
@@ -378,7 +391,7 @@ class Search:
         """Return the groups of crashed (unacknowledged) operations that are worth linearizing next, as choice numbers.
 
         A group must have an unused operation that was invoked in time, and its call must be legal and change the
-        state. A group is skipped if its call makes the previous crashed operation redundant, or if a required
+        state. A group is skipped if its call makes the previous crashed operation redundant, or if an acknowledged
         operation with the same call is pending.
         """
         row = self.rows[frame.state]

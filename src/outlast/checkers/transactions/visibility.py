@@ -71,7 +71,7 @@ class _Conclusion:
 
 
 class _Sessions:
-    """The transactions grouped by session, with an index of each key's writers in each session.
+    """The transactions grouped by session (client process), with an index of each key's writers in each session.
 
     An unacknowledged transaction forms a session of its own, because nothing is ordered after it.
 
@@ -238,7 +238,10 @@ def _joined(edges: list[tuple[I64, I64]]) -> tuple[I64, I64]:
 
 
 def _read_from(sessions: _Sessions, reads: _Reads) -> _Conclusion:
-    """Infer that a read's writer comes after each other writer of that key that the same transaction read from.
+    """Infer the order of two writers of a key from the reads of one transaction.
+
+    If a transaction read the key from A, and also read anything from B, which wrote that key too, then B comes
+    before A.
 
     The cost is quadratic in the number of reads per transaction.
     """
@@ -259,13 +262,21 @@ def _read_from(sessions: _Sessions, reads: _Reads) -> _Conclusion:
 
 
 def _own_session(sessions: _Sessions, reads: _Reads) -> _Conclusion:
-    """Infer that a read's writer comes after the last earlier writer of that key in the reader's own process."""
+    """Infer the order of two writers of a key from the reader's own process.
+
+    If a transaction read the key from A, and B is the last earlier transaction of the same process that wrote the
+    key, then B comes before A.
+    """
     which, pair = sessions.pairs_of(reads.key, sessions.session[reads.reader])
     return _conclude(reads, which, sessions.latest(pair, sessions.place[reads.reader[which]] - 1))
 
 
 def _seen(sessions: _Sessions, reads: _Reads, clocks: I32) -> Iterator[_Conclusion]:
-    """Infer that a read's writer comes after each session's last writer of that key that precedes the reader."""
+    """Infer the order of two writers of a key from the vector clocks.
+
+    Suppose that a transaction read the key from A. In each session, let B be the last writer of that key that
+    precedes the reader according to ``clocks``. Then B comes before A.
+    """
     low = np.searchsorted(sessions.pair_key, reads.key)
     count = np.searchsorted(sessions.pair_key, reads.key, side="right") - low
     total = np.cumsum(count)
@@ -292,7 +303,10 @@ def _circles(
     drawn: list[_Conclusion],
     anomaly: str,
 ) -> list[Evidence]:
-    """Return one case for each cyclic component in the graph of the known and the inferred edges."""
+    """Return one piece of evidence for each strongly connected component that contains a cycle.
+
+    The graph consists of the edges in ``known`` and the inferred edges in ``drawn``.
+    """
     nobody = len(txns)
     first, then = _joined([*known, *((each.first, each.then) for each in drawn)])
     labels = components(nobody + 1, first.astype(np.int32), then.astype(np.int32))

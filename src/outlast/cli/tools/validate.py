@@ -109,7 +109,7 @@ def _loaded(file: str, overrides: Sequence[str]) -> tuple[ClusterSpec, ...] | Dr
 
 
 def _drill(file: str, options: ValidateOptions, overrides: Sequence[str]) -> tuple[dict[str, JSON], str]:
-    """Validate an argument of ``outlast drill``, and return its description and its summary."""
+    """Validate ``file``, which is anything that ``outlast drill`` can run. Return a JSON description and a summary."""
     # Imported here, because validating a cluster file does not need the drill commands.
     from outlast.cli.experiments import _drill_options, drills
 

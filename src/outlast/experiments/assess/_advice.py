@@ -56,7 +56,7 @@ class ReportAdvice:
 
 
 def despite_review_errors(finding: AssessedFinding) -> AssessedFinding:
-    """Replace a finding's "no known setting" text with the advice to correct the review's errors.
+    """If a finding says that no known setting prevents it, advise correcting the review's errors instead.
 
     Call this only if the review found an error, because that error may be the cause of the finding.
     """

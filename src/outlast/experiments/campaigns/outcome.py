@@ -1,7 +1,7 @@
-"""Converts the result of a campaign's run into a row of its table, or into a reason to retry the run.
+"""Converts the result of one run in a campaign (a series of runs) into a table row, or into a reason to retry.
 
-A run with the verdict ``pass`` or ``fail`` is conclusive. A run is retried if overload made it invalid, or if
-an error other than a refusal ended it without a verdict.
+A run with the verdict ``pass`` or ``fail`` is conclusive. A run is retried if an overloaded machine made it
+invalid. It is also retried if an error ended it without a verdict, unless the exit code is ``REFUSED``.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class RunEnd:
 
 
 def row(settings: str, number: int, seed: int, tries: int, end: RunEnd) -> CampaignRun:
-    """Return the table row for a run, given its last attempt ``end``.
+    """Return the row for one run in the campaign's results. ``end`` is the result of the run's last attempt.
 
     The other arguments are ``CampaignRun`` fields.
     """
@@ -79,8 +79,8 @@ def row(settings: str, number: int, seed: int, tries: int, end: RunEnd) -> Campa
 def signature(checks: Sequence[Mapping[str, Any]]) -> str:
     """Return a string that identifies a kind of failure, so that similar failures can be grouped.
 
-    It names each check with its causes, or else its anomalies. A check that has neither, and no numeric
-    value, is identified by its summary with the numbers removed.
+    The string names each check, followed by the causes in its evidence, or by its anomalies if there are no causes.
+    If a check has neither, and has no numeric value, its summary is used instead, with the numbers removed.
     """
     return " + ".join(
         f"{check['name']} ({why})" if (why := _why(check)) else check["name"] for check in checks

@@ -1,8 +1,8 @@
-"""Minimises a failing scenario in two stages.
+"""Minimises, in two stages, a random sequence of faults (a *scenario*) that exposed a problem in a simulated run.
 
-``reduced`` only removes steps, one at a time. It takes a few runs, so it is applied to every finding.
-``Polisher`` also adjusts times and the workload by hill climbing, to make the finding reproducible with more
-seeds. It takes up to about a hundred runs, so it is applied to at most one scenario of each shape. Both are
+``reduced`` only removes steps, one at a time. It takes a few runs, so it is applied to every finding. ``Polisher``
+also adjusts times and the workload by hill climbing, to make the finding reproducible with more seeds. It takes up
+to about a hundred runs, so it is applied to at most one of any scenarios that differ only in their timing. Both are
 deterministic.
 """
 
@@ -33,11 +33,11 @@ _SHORTER: Final = 0.8
 
 @dataclass(frozen=True, slots=True)
 class SimulatedFinding:
-    """A scenario and a seed that produce a kind of finding, and the resulting run.
+    """A problem that a simulated run exposed, with the fault scenario and the random seed that reproduce it.
 
     Attributes:
-        shown: How many of the ``tried`` seeds also produced the finding.
-        tried: The number of further seeds with which the scenario was run.
+        shown: How many of the additional seeds (see ``tried``) also reproduced the problem.
+        tried: The number of additional seeds with which the scenario was run.
     """
 
     kind: FindingKind
@@ -65,7 +65,10 @@ def reduced(space: ScenarioSpace, simulate: Simulate, finding: SimulatedFinding)
 
 
 class Polisher:
-    """Simplifies a finding, and makes it more likely to reproduce on a real cluster, whose timing no seed predicts.
+    """Simplifies a failing fault scenario, and adjusts it so that it fails with more random seeds.
+
+    A scenario that fails with many seeds depends less on exact timing, so it is more likely to fail on a real
+    cluster too.
 
     Args:
         runs: The approximate maximum number of simulated runs.
@@ -82,7 +85,7 @@ class Polisher:
         self._hits = 0
 
     def polished(self) -> SimulatedFinding:
-        """Return the best finding, with a count of how many fresh seeds reproduce it."""
+        """Return the finding with the best scenario found, and count how many previously unused seeds reproduce it."""
         self._try(self._best.scenario)
         while any(self._try_steps(fewer) for fewer in _without_one(self._best.scenario.steps)):
             pass
@@ -94,7 +97,7 @@ class Polisher:
         return replace(best, shown=shown, tried=len(fresh))
 
     def _strengthen(self) -> None:
-        """Try neighbouring scenarios until one fails with every seed, or none is an improvement."""
+        """Try small variations of the best scenario, until it fails with every seed or no variation fails with more."""
         while self._hits < len(self._seeds):
             if not any(self._try(near, gain=1) for near in self._neighbours(self._best.scenario)):
                 return
@@ -114,7 +117,10 @@ class Polisher:
                     yield scenario.with_steps([*steps[:place], *later])
 
     def _shorten(self) -> None:
-        """Shorten each fault while an even shorter one would still fail, which leaves a margin for a real cluster."""
+        """Shorten each fault step by step, but only while the scenario would still fail after one more such cut.
+
+        The unused cut is a safety margin for a real cluster, whose timing differs from the simulation's.
+        """
         for place in range(len(self._best.scenario.steps)):
             while self._runs_left > 0:
                 steps = self._best.scenario.steps
@@ -132,7 +138,10 @@ class Polisher:
         return self._try(self._best.scenario.with_steps(self._space.by_role(steps)))
 
     def _try(self, scenario: RandomScenario, gain: int = 0) -> bool:
-        """Adopt a scenario, and return True, if it fails with at least ``gain`` more seeds than the best so far."""
+        """Make a scenario the new best if it fails with enough seeds, and return whether it became the best.
+
+        It must fail with at least one seed, and with at least ``gain`` more seeds than the current best does.
+        """
         if self._runs_left <= 0 or not self._space.is_runnable(scenario.steps):
             return False
         needed = max(1, self._hits + gain)

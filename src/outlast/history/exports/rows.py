@@ -11,7 +11,7 @@ import numpy as np
 from outlast.history.op import NEVER, NONE, Ops, Outcome
 
 QUESTIONS: Final = frozenset({"read", "get", "dequeue", "pop", "drain", "generate", "acquire", "release"})
-"""The functions that are invoked without a value, and whose completion carries the result."""
+"""The names of the operations that are invoked without a value. Any result appears only in their completion."""
 READS: Final = frozenset({"r", ":r", "read", ":read"})
 WRITES: Final = frozenset({"w", ":w", "write", ":write"})
 

@@ -1,8 +1,8 @@
 """Multiplexes TCP connections over a pair of pipes. One file, standard library only, Python 3.9 or newer.
 
-Both ends use this module. The remote end receives its source over stdin, as the agent in remote_agent.py does. It
-opens the connections that it is asked for, never listens on a port or writes a file, and exits when the pipe
-closes or stays silent for too long.
+Both ends use this module. The remote end receives this file's source code over stdin, as the agent in
+remote_agent.py does. It opens the connections that it is asked for, never listens on a port or writes a file, and
+exits when the pipe closes or stays silent for too long.
 """
 
 from __future__ import annotations

@@ -160,7 +160,7 @@ def mounts(
     Args:
         writable: Directories to mount writable.
         visible: Read-only mounts, as a mapping from the path in the container to the path on the machine.
-        followed: Directories to mount writable, together with their present and future submounts.
+        followed: Directories to mount writable, including everything that is mounted below them now or later.
     """
     read_only = dict.fromkeys(visible, True)
     return [

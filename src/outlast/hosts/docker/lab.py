@@ -134,7 +134,10 @@ class DockerLab(AgentLab[DockerHost]):
 
     @property
     def is_orphan(self) -> bool:
-        """Whether the lab has stopped without being released, as happens when the process that created it dies."""
+        """Whether the lab started and has since stopped, as happens when the process that created it dies.
+
+        This is never true for a *released* lab, which is meant to outlive that process.
+        """
         return not self.is_released and (self.folder / STARTED).exists() and not self.is_running
 
     async def preload(self, modules: Sequence[str]) -> None:
@@ -228,9 +231,9 @@ class DockerLab(AgentLab[DockerHost]):
         last = await network.join(self.folder, self._made_from["network"], self.subnet)
         own = self._plan(self.name, last, self.folder, role=LAB)
         await container.start(own)
-        self._line = hold(
-            self.folder / INIT_SOCKET
-        ).detach()  # detached, so that the connection stays open until this process exits
+        # This connection keeps the lab's container alive. Detach the descriptor from its socket object, so that it
+        # stays open until ``destroy`` closes it or this process exits.
+        self._line = hold(self.folder / INIT_SOCKET).detach()
         for other in (WIRES_SOCKET, GATE_SOCKET):
             await self._wait_for_socket(other)
         (self.folder / STARTED).touch()

@@ -1,4 +1,4 @@
-"""The namespace implementation of the runtime interface in ``hosts/runtimes.py``."""
+"""Implements the ``Runtime`` interface of ``hosts/runtimes.py`` for labs that consist of Linux namespaces."""
 
 from __future__ import annotations
 

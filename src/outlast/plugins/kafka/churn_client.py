@@ -1,4 +1,4 @@
-"""The client of ``log-churn``. Each operation uses a new producer, transactional id and consumer group."""
+"""The client of the ``log-churn`` workload. Each operation uses a new producer, transactional id and consumer group."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Encodes and decodes Kafka's consumer group requests. Like ``wire.py``, this module does no I/O.
 
-Each request uses one version, which all brokers since 2.3 support (KIP-896).
+Each kind of request is sent in one fixed protocol version, which all brokers since Kafka 2.3 support (KIP-896).
 
 Source: https://kafka.apache.org/protocol.html
 """
@@ -133,7 +133,10 @@ def leave_body(own: Membership) -> bytes:
 
 
 def read_alive(data: bytes) -> int:
-    """Return the error code of a LeaveGroup or Heartbeat response. A Heartbeat request is just the membership."""
+    """Return the error code of a LeaveGroup or Heartbeat response.
+
+    There is no function to encode a Heartbeat request, because its body is just ``Membership.encoded()``.
+    """
     reader = Reader(data)
     reader.i32()
     return reader.i16()

@@ -1,7 +1,8 @@
 """Checks that Kafka transactions are atomic, ordered, invisible unless committed, and processed exactly once.
 
-A final read with read_committed gives the contents of each partition, and every send and poll is compared
-with it. The last partition holds the copies. The cost is O(n log n) in the number of messages.
+A final read with read_committed gives the contents of each partition, and every send and poll is compared with it.
+A transaction also writes a copy of each message that it consumes to the last partition, which shows how often each
+message was processed. The cost is O(n log n) in the number of messages.
 
 Source: the anomalies are those of jepsen.tests.kafka. ``checkers/logs/kafka.py`` finds them in Jepsen's own
 histories, which have no final read. Torn transactions are described in jepsen.io/analyses/bufstream-0.1.0.
@@ -83,8 +84,8 @@ class LogTransactions:
     def check(self, history: History, deadline: int) -> Finding:
         """Return a finding whose value is the number of anomalies. O(n log n) in the number of messages.
 
-        The verdict is ``invalid`` if nothing was committed, or if there are no anomalies but nothing was
-        copied. It is ``unknown`` if there is no final read.
+        The verdict is ``invalid`` if nothing was committed, or if there are no anomalies but no committed
+        transaction consumed a message. It is ``unknown`` if there is no final read.
         """
         ops = history.ops
         each = [_transaction(ops, index) for index in np.flatnonzero(ops.f_is(_WORKLOAD)).tolist()]
@@ -250,7 +251,11 @@ def _polls(senders: dict[int, _LogTransaction], logs: list[_Messages]) -> _Anoma
 
 
 def _copies(senders: dict[int, _LogTransaction], logs: list[_Messages], copies: _Messages) -> _Anomalies:
-    """Yield the consumed messages that do not have exactly one copy, and the copies that have no original."""
+    """Yield the anomalies in which a message was not processed exactly once.
+
+    A transaction processes a message by writing a copy of it to a separate partition, whose contents are
+    ``copies``. Each consumed message must have exactly one copy, and each copy must have an original.
+    """
     counts = Counter(original_of(copy, len(logs)) for _, copy in copies)
     consumed = [0] * len(logs)
     for transaction in senders.values():

@@ -50,7 +50,7 @@ _DEBIAN_SETTINGS: Final = frozenset(
 _DEBIAN_TAGS: Final = frozenset(("nofailover", "noloadbalance", "clonefrom", "nosync", "replicatefrom"))
 """The node tags that Debian 12's Patroni 3.0 is known to support.
 
-``_DEBIAN_SETTINGS`` is the corresponding list of settings. That release silently ignores newer keys.
+Patroni 3.0 silently ignores newer tags and settings. ``_DEBIAN_SETTINGS`` lists the settings that it supports.
 """
 
 
@@ -64,9 +64,8 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
     build_steps = _newer_patroni(spec)
     start = {
         "bootstrap": {"post_bootstrap": f"sh {CONFIG}/create-database.sh"},
-        "postgresql": {
-            "basebackup": [{"checkpoint": "fast"}]
-        },  # without a fast checkpoint, cloning each standby takes minutes
+        # Without a fast checkpoint, cloning each standby takes minutes.
+        "postgresql": {"basebackup": [{"checkpoint": "fast"}]},
     }
     configs = configurations(spec, start, metrics=True)
     balancers = [service for service in spec.services if service.kind == "haproxy"]

@@ -1,4 +1,7 @@
-"""The setting changes that ``outlast assess`` tries as remedies for a finding on PostgreSQL under any manager."""
+"""The setting changes (*remedies*) that ``outlast assess`` tries as fixes for a problem that it found.
+
+These remedies apply to PostgreSQL under any cluster manager.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ from outlast.systems.registry import system
 
 STANDBY_TARGETS: Final = ("sync-standby", "one-standby")
 UNFENCED: Final = ("not-fenced", "fenced-too-late", "manager-down-without-watchdog")
-"""The IDs of the causes which show that an old primary kept running without being fenced."""
+"""The IDs of the root causes (see ``causes.yaml``) in which an old primary was not fenced, or not in time."""
 
 
 def with_settings(spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
@@ -77,7 +80,10 @@ class RemedyCatalog:
         return tuple(self._legal(candidates()))
 
     def _treats_cause(self, remedy: Remedy) -> bool:
-        """Return whether a remedy changes a setting that is listed in the rule for one of the identified causes."""
+        """Return whether a remedy addresses one of the problem's identified root causes.
+
+        The rule that identifies a cause lists, under ``changes``, the settings that can fix it.
+        """
         from outlast.run.cause_rules import rules_of  # imported late, because it loads the checkers
 
         rules = (rule for rule in rules_of(self.spec.system) if rule.id in self.symptom.causes)
@@ -98,8 +104,8 @@ class RemedyCatalog:
     def _adds_refusal(self, changed: ClusterSpec) -> bool:
         """Return whether a lab would reject the changed cluster for a new reason.
 
-        The user's unmodified files may already have a setting that a cluster file cannot have. Such a rejection is
-        not caused by the remedy, so it is ignored.
+        A lab may already reject the user's unchanged cluster, because their files have a setting that an Outlast
+        cluster file does not allow. Such a rejection is not caused by the remedy, so it is ignored.
         """
         refusal = spec_refusal(changed)
         return refusal is not None and refusal != spec_refusal(self.spec)
@@ -224,7 +230,7 @@ class RemedyCatalog:
             yield self.log_hints()
 
     def for_slow_recovery(self) -> Iterator[Remedy]:
-        """Yield remedies that shorten the downtime: in the route if that was slow, or else in the manager."""
+        """Yield remedies that shorten the downtime, such as fencing, faster proxies and shorter failover timeouts."""
         if self.is_caused_by("client-login-refused", "replication-login-refused", "proxy-lacks-server"):
             return
         if self.is_caused_by("no-eligible-standby"):
@@ -254,7 +260,10 @@ class RemedyCatalog:
             yield together(*route)
 
     def _lasted_until_healed(self) -> bool:
-        """Return whether writes stopped for as long as the primary was cut off, although another node could commit."""
+        """Return whether the outage lasted as long as the partition that cut off the primary.
+
+        The result is True only if the drill expected a failover and a new primary would have been able to commit.
+        """
         is_cut_off = self.hits("net_partition", "primary") and len(self.symptom.drill.timeline) == 1
         is_replaced = is_cut_off and self.symptom.drill.checks.get("leader_changes") == 1
         return (
@@ -343,7 +352,10 @@ class RemedyCatalog:
             yield self.parameter("fsync", "on", cost) if self.spec.fsync else Remedy({"fsync": True}, cost)
 
     def _against_stalls(self) -> Iterator[Remedy]:
-        """Yield a timeout that keeps the wait for a newly introduced synchronous standby within the RTO."""
+        """Yield a shorter ``wal_sender_timeout`` to go with turning synchronous replication on, if one is needed.
+
+        Commits would otherwise wait for a dead synchronous standby for most of the RTO, or longer.
+        """
         timeout_s = self._amount("wal_sender_timeout", "60s", "ms") / 1000 or math.inf
         if self.symptom.rto_s and timeout_s > 0.8 * self.symptom.rto_s:
             yield from self._sender_timeout()
@@ -386,7 +398,7 @@ class RemedyCatalog:
         return amount if isinstance(amount, float) else math.inf
 
     def can_rewind(self) -> bool:
-        """Return whether pg_rewind has the checksums or hint bits that it needs."""
+        """Return whether data checksums or ``wal_log_hints`` are on. pg_rewind needs one of the two."""
         hints = self.mode.parameters.get("wal_log_hints", "off").lower()
         return self.spec.checksums or hints in ("on", "true", "yes", "1")
 
@@ -420,8 +432,8 @@ class RemedyCatalog:
     def _is_proxied(self) -> bool:
         """Return whether the drill's clients connect through HAProxy or PgBouncer.
 
-        When the user's files run as written, the drill's route is ``entry``, so the spec's
-        ``client_route`` decides.
+        A lab that runs the user's own deployment files has the generic route ``entry``, which does not name a
+        proxy. In that case, the spec's ``client_route`` tells how the clients connect.
         """
         route = self.symptom.drill.route
         return (self.spec.client_route if route == "entry" else route) in PROXIES

@@ -1,4 +1,4 @@
-"""The traits of a system with PostgreSQL servers."""
+"""The ``SystemTraits`` (static properties of a kind of cluster) that systems with PostgreSQL servers share."""
 
 from __future__ import annotations
 

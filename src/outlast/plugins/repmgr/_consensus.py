@@ -1,4 +1,7 @@
-"""Computes the retries that primary_visibility_consensus needs. Source: repmgrd-physical.c, do_election."""
+"""Computes how many reconnect attempts repmgr needs when ``primary_visibility_consensus`` is on.
+
+Source: repmgrd-physical.c, do_election.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,7 @@ import math
 
 
 def attempts_for_consensus(monitor_interval_s: int, reconnect_interval_s: int) -> int:
-    """Return the lowest ``reconnect_attempts`` with which a crashed primary is replaced despite the consensus check.
+    """Return the lowest ``reconnect_attempts`` that allows a failover with ``primary_visibility_consensus`` on.
 
     The other nodes still report a crashed primary as visible for two monitoring intervals. If a standby stops
     retrying and holds the election within that time, the failover is cancelled permanently.

@@ -1,4 +1,4 @@
-"""Each failure's result before and after the user changed the cluster's configuration."""
+"""Compares each tested failure's results before and after the user changed the cluster's configuration."""
 
 from __future__ import annotations
 

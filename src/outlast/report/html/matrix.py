@@ -1,4 +1,8 @@
-"""The HTML page of a matrix: a table of systems by profiles for each drill, with measured and predicted downtime."""
+"""The HTML report of ``outlast matrix``, which runs drills on several systems with several timing profiles.
+
+Each drill gets a table with a row for each system and a column for each profile. The cells show the measured and
+the predicted downtime.
+"""
 
 from __future__ import annotations
 
@@ -15,13 +19,14 @@ from outlast.report.run_report import Number
 
 @dataclass(frozen=True, slots=True)
 class MatrixCell:
-    """The results of one drill on one system with one profile.
+    """The results of one drill on one system with one timing profile.
 
     Attributes:
         reason: Why the cell was skipped or ended with an error, or "".
         outage: The median downtime and its uncertainty, as text.
-        low: The minimum downtime, in percent of the widest bar, or None if there is no value. ``middle``,
-            ``high`` and ``model`` are the median, maximum and predicted downtime in the same form.
+        low: The minimum downtime as a percentage of the longest measured or predicted downtime on the page, or None
+            if there is no value. ``middle``, ``high`` and ``model`` are the median, maximum and predicted downtime
+            on the same scale.
         over: Whether the longest downtime exceeded the prediction.
     """
 
@@ -60,7 +65,7 @@ class MatrixBlock:
 
 
 def matrix_page(matrix: MatrixReport, runs: Sequence[StoredRun]) -> str:
-    """Render a matrix's page.
+    """Return the HTML report of an ``outlast matrix`` experiment.
 
     Args:
         runs: The matrix's runs that are still stored. The page compares them below the tables.

@@ -1,4 +1,4 @@
-"""Turns the user's resources into a copy that cannot reach production.
+"""Turns the user's CloudNativePG resources into a test copy of the cluster that cannot reach production.
 
 A key is kept only if it is known to be safe, so that a field added by a newer operator cannot give the copy access to
 production.
@@ -83,7 +83,10 @@ _ACCESS_KEYS: Final = (
     *("env", "envFrom", "volumes", "volumeMounts", "ports", "hostAliases", "imagePullSecrets"),
     *("serviceAccountName", "automountServiceAccountToken", "priorityClassName"),
 )
-"""The keys of a pooler's pod or container that grant outside access. Removing them does not affect downtime."""
+"""The keys of a Pooler's pod or container spec that can give access to something outside the test copy.
+
+Removing them does not affect downtime.
+"""
 _CLAIM_KEPT: Final = (
     "accessModes",
     "resources",
@@ -98,7 +101,10 @@ _OPERATOR_ANNOTATION: Final = re.compile(r"(alpha\.)?cnpg\.io/")
 _STEERING_ANNOTATION: Final = re.compile(r"cnpg\.io/(hibernation|fencedInstances|podPatch|reconcil)")
 """Matches the annotations that stop the operator or the servers, or that can change anything in a pod."""
 _ACTIVE_LABEL: Final = re.compile(r"identity|aadpodid|inject|istio|velero|backup|argocd|fluxcd")
-"""Matches the labels that other controllers react to. Other labels are kept, as placement rules may select them."""
+"""Matches the labels that other Kubernetes controllers react to, which are removed from the test copy.
+
+All other labels are kept, because pod scheduling rules may select them.
+"""
 _OUTSIDE_LOGIN: Final = re.compile(r"\s(ldap|radius|oauth|gss|pam)(\s|$)")
 _REACHES_OUT: Final = re.compile(
     r"dblink\w*\s*\(|create\s+(subscription|server)|\b(to|from)\s+program|\w+://|\bhost\s*=|language\s+\w+u\b",
@@ -110,14 +116,19 @@ _OUTSIDE_PARAMETER: Final = re.compile(r"\w+://|\bhost\s*=")
 
 @dataclass(frozen=True, slots=True)
 class IsolatedResources:
-    """The resources of the copy, in the order in which to apply them, and their differences from the user's files."""
+    """The Kubernetes resources for a test copy of the user's cluster, and how they differ from the user's files.
+
+    ``resources`` is in the order in which to apply them.
+    """
 
     resources: list[dict[str, Any]]
     differences: tuple[LabDifference, ...]
 
 
 def isolated(manifest: UserManifest, provisioned: Mapping[str, bool]) -> IsolatedResources:
-    """Return the copy of a Cluster, its Poolers and its ConfigMaps. Raises ConfigError.
+    """Return test copies of a Cluster, its Poolers and its ConfigMaps, without access to production.
+
+    Raises ConfigError.
 
     Args:
         provisioned: For each storage class of the test cluster, whether it creates new volumes. "" is the
@@ -169,7 +180,8 @@ def _isolate_cluster(cluster: ResourceCopy) -> None:
         if _OUTSIDE_PARAMETER.search(str(cluster.get(*parameter))):
             cluster.remove(parameter, _LEFT_OUT)
     for script in _SCRIPTS:
-        # Removing SQL is a decisive difference, because SQL can lower synchronous_commit for a role or a database.
+        # Removing SQL can change a verdict (``decisive``), because SQL can lower synchronous_commit for a role or a
+        # database.
         initdb = ("spec", "bootstrap", "initdb")
         cluster.remove_where(
             (*initdb, script), lambda sql: _REACHES_OUT.search(str(sql)), _LEFT_OUT, decisive=True
@@ -195,7 +207,7 @@ def _refuse_replica_cluster(cluster: ResourceCopy) -> None:
 
 
 def _start_empty(cluster: ResourceCopy) -> None:
-    """Replace a restore or a clone with a new database of the same name."""
+    """Make the cluster bootstrap with initdb instead of a restore or a clone. The database keeps its name and owner."""
     for method in cluster.entries("spec", "bootstrap"):
         if method[-1] != "initdb":
             names = {key: name for key in ("database", "owner") if (name := cluster.get(*method, key))}
@@ -244,7 +256,10 @@ def _use_new_volumes(cluster: ResourceCopy, provisioned: Mapping[str, bool]) -> 
 
 
 def _resolve_image(cluster: ResourceCopy, manifest: UserManifest) -> None:
-    """Replace a catalog reference with the image's name if the catalog is in the files. Catalogs are not applied."""
+    """Replace ``imageCatalogRef`` with the image's name, if the user's files contain that image catalog.
+
+    This is needed because the catalog itself is not created in the test cluster.
+    """
     path = ("spec", "imageCatalogRef")
     kind, name, major = (cluster.get(*path, key) for key in ("kind", "name", "major"))
     for catalog in (found for found in manifest.beside_cluster(kind) if found.name == name):
@@ -263,7 +278,11 @@ def _resolve_image(cluster: ResourceCopy, manifest: UserManifest) -> None:
 
 
 def _config_maps(cluster: ResourceCopy, manifest: UserManifest) -> list[ResourceCopy]:
-    """Return the ConfigMaps with the keys that the Cluster names, and remove the references that cannot be kept."""
+    """Return copies of the ConfigMaps that the Cluster refers to, with only the keys that it refers to.
+
+    A reference is removed from the Cluster if its content is not in the user's files, or if that content could
+    connect to something outside the test copy.
+    """
     copies: dict[str, ResourceCopy] = {}
     available = {found.name: found for found in manifest.beside_cluster("ConfigMap")}
     scripts = [("spec", "bootstrap", "initdb", f"{script}Refs", "configMapRefs") for script in _SCRIPTS]
@@ -286,9 +305,10 @@ def _config_maps(cluster: ResourceCopy, manifest: UserManifest) -> list[Resource
 
 
 def _note_untested_commits(cluster: ResourceCopy, config_maps: Sequence[ResourceCopy]) -> None:
-    """Record a difference for SQL that lowers synchronous_commit only for writes that the workload does not make.
+    """Flag bootstrap SQL that lowers synchronous_commit for writes other than those of Outlast's clients.
 
-    An example is SQL for a role, a database or a function that Outlast's clients do not use.
+    An example is SQL for a role, a database or a function that the clients do not use. The drills do not test such
+    writes, so the SQL is recorded as a difference that can change a verdict.
     """
     initdb = ("spec", "bootstrap", "initdb")
     database = re.escape(str(cluster.get(*initdb, "database") or "app"))

@@ -1,4 +1,4 @@
-"""Lists the user's resources that a copy lacks, and decides which of them could change a result."""
+"""Lists the user's Kubernetes resources that the test copy of a cluster lacks, and marks those that matter."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ _OPERATOR_LABELS: Final = ("cnpg.io/", "role")
 
 
 def not_applied(manifest: UserManifest, applied: Collection[ManifestResource]) -> Iterator[LabDifference]:
-    """Yield the differences for the resources that are not applied to the copy.
+    """Yield a ``LabDifference`` for the user's resources that are not applied to the test copy of the cluster.
 
-    Each resource that may affect the copy's pods gets a decisive difference. The remaining resources get one difference
-    for each kind.
+    A resource that may affect the copy's pods gets its own entry, which is marked ``decisive`` because it could
+    change a verdict. The remaining resources get one entry for each Kubernetes kind.
     """
     kinds = dict.fromkeys(found.kind for found in manifest.resources)
     policies = [

@@ -1,4 +1,7 @@
-"""The system ``cloudnative-pg``, which gives an assessment its timings, log rules and remedies. No lab can run it."""
+"""Describes CloudNativePG to an assessment: its failover time, the rules for its logs, and its possible fixes.
+
+The system is registered as ``cloudnative-pg``, but no lab can run it.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,10 @@ _NO_LAB: Final = "CloudNativePG runs only in Kubernetes; use outlast assess FILE
 
 
 class UnstartedCluster:
-    """A stand-in cluster that only provides the downtime that the settings allow. Runs use an attached cluster."""
+    """A placeholder cluster that only reports how long a failover may take with the user's settings.
+
+    No drill runs on it. Drills attach to the real cluster in Kubernetes instead.
+    """
 
     def __init__(self, lab: Lab, spec: ClusterSpec) -> None:
         self.lab, self.spec = lab, spec

@@ -1,4 +1,4 @@
-"""The exporter's connection to a server, a monitor or a balancer."""
+"""The metrics exporter's SQL connection to a PostgreSQL server, a pg_auto_failover monitor or a load balancer."""
 
 import asyncio
 from typing import Any

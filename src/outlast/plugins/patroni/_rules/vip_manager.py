@@ -70,7 +70,8 @@ def check_values_differ(deployment: Deployment) -> Iterator[Problem]:
 def check_key(deployment: Deployment) -> Iterator[Problem]:
     """Report a ``trigger-key`` that is not Patroni's leader key.
 
-    Each Citus group has a separate leader key, so the key of the node in ``trigger-value`` is used.
+    Each Citus group has a separate leader key. The setting is therefore compared with the key of the node that
+    ``trigger-value`` names, or with all nodes' keys if it names none of them.
     """
     configs = deployment.patroni.configs
     for settings in _watchers(deployment):

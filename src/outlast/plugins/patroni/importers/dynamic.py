@@ -83,7 +83,10 @@ def dynamic(walk: Walk, *path: str, local: Mapped | None = None) -> None:
 
 
 def defaults(draft: Draft) -> None:
-    """Apply Patroni's and etcd's defaults that differ from a lab's, or that the import report must show."""
+    """Record Patroni's and etcd's defaults, which apply to the settings that the user's files leave out.
+
+    Only two kinds are recorded: defaults that differ from a lab's, and defaults that the import report must show.
+    """
     draft.default(("sync",), "off", "Patroni's default")
     draft.default(("profile",), "default", "Patroni's default")
     draft.default(("patroni", "postgresql", "use_pg_rewind"), False, "Patroni's default")
@@ -205,9 +208,10 @@ def timing(walk: Walk, settings: Mapped, *path: str) -> None:
 
 
 def _spell_out_earlier_timing(draft: Draft, runs: Mapping[str, int]) -> bool:
-    """Return whether an earlier file set timeouts that differ from ``runs``.
+    """Return whether a file that was imported earlier set timeouts that differ from those in ``runs``.
 
-    If so, all three earlier timeouts are recorded explicitly, so that the draft detects the conflict.
+    If so, the earlier ttl, loop_wait and retry_timeout are all recorded explicitly, even those that were left at
+    their defaults. The import then detects the conflict when the caller records the new values.
     """
     taken = {key: draft.settings.get(("patroni", key)) for key in DEFAULT_TIMING}
     source = next(filter(None, (*taken.values(), draft.settings.get(("profile",)))), None)
@@ -240,7 +244,7 @@ def _standby_cluster(draft: Draft, at: At, value: JsonValue) -> None:
 
 
 def warn_standby_cluster(draft: Draft, at: At) -> None:
-    """Warn that the files describe a cluster that follows another."""
+    """Warn that the files describe a standby cluster, which the lab runs without its upstream cluster."""
     draft.leave_out(at, "the upstream cluster is not part of the lab")
     draft.warn(
         at,

@@ -1,4 +1,4 @@
-"""Patroni's ``Simulator``: runs a drill on the model and measures it."""
+"""The ``Simulator`` for Patroni: runs a drill on a simulated cluster, and measures its downtime and data loss."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from outlast.run.plan import PlannedInjection, step_rng
 from outlast.systems.simulation import SimulatedRun, SimulationError, Simulator
 
 _ADOPTION_S: Final = 0.6
-"""The seconds after which each Patroni has adopted its server and finished its first HA cycle."""
+"""The seconds that each simulated Patroni needs to take over its running server and finish its first HA cycle."""
 
 
 def obstacle(spec: ClusterSpec) -> str | None:
@@ -63,7 +63,8 @@ class PatroniSimulator:
         self._loop_wait_s = settings.timing(spec).loop_wait
         self._context = Context(
             {member.address: member.name for member in (*spec.nodes, *spec.dcs)},
-            # With maximum_lag_on_syncnode, a change of WAL positions alone can change an HA cycle's decision.
+            # Idle HA cycles cannot be skipped if maximum_lag_on_syncnode is set, because a change of WAL positions
+            # alone can then change what a cycle decides.
             skips_idle_rounds=skips_idle_rounds and "maximum_lag_on_syncnode" not in PATRONI.of(spec),
         )
         dynamic = settings.dynamic_document(spec, settings.timing(spec))

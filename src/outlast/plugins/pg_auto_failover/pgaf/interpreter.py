@@ -62,7 +62,7 @@ class KeeperState:
     group: int
 
     def is_node(self, node: str) -> bool:
-        """Return whether this is the named node. The host name also matches, because a node may be renamed."""
+        """Return whether ``node`` is this node's name or its host name. Both count, because a node may be renamed."""
         return node in (self.name, self.host)
 
     def meets(self, goal: StateGoal) -> bool:
@@ -88,8 +88,9 @@ class Interpreter:
     async def bring_up(self, formations: Sequence[str], setup: Commands) -> None:
         """Start the services one at a time, so that the nodes get their ids in file order.
 
-        If the setup waits for a node to become ``single``, it relies on the other nodes being slow to start.
-        Those nodes are therefore not started until a command names one of them or waits for a set of states.
+        A test whose ``setup`` commands wait for one node to reach the state ``single`` relies on the other nodes
+        being slow to start. Those other nodes are therefore not started until a command names one of them or waits
+        for a set of states.
         """
         goals = [word for command in setup for word in command.arguments if isinstance(word, StateGoal)]
         alone = {goal.node for goal in goals if goal.state == "single"}
@@ -208,7 +209,7 @@ class Interpreter:
         await self._request(f"SELECT pgautofailover.{call}")
 
     async def _request(self, sql: str) -> None:
-        """Call a monitor function, and retry if it was rolled back after a deadlock with a keeper's report."""
+        """Run SQL on the monitor, and retry if the call deadlocked with a node's state report and was rolled back."""
         for _ in range(DEADLOCK_RETRIES):
             try:
                 await self._query(sql)

@@ -65,7 +65,7 @@ class Backend:
 
 
 class Administration(Protocol):
-    """The PCP commands that the balancer uses, implemented in plugins/pgpool/pcp.py.
+    """The commands of Pgpool-II's admin protocol (PCP) that ``Balancer`` uses. plugins/pgpool/pcp.py implements them.
 
     The methods raise ClusterError or HostError.
     """
@@ -441,7 +441,7 @@ class Balancer:
         return f"the writable nodes are {writable}, and Pgpool-II reports {believed} as the primary"
 
     async def _settle(self, numbers: set[int]) -> None:
-        """Wait until the given nodes follow the new primary and are attached again.
+        """Wait until Pgpool-II has attached the given nodes again after a change of primary.
 
         Without this wait, the next request could find nodes that are only briefly detached. A timeout is not an
         error, because the primary has moved anyway. A node that does not come back is reported as detached.

@@ -59,10 +59,11 @@ def search_path(settings: ProgramSettings) -> str:
 
 
 def check_runnable(workload: str, settings: ProgramSettings) -> None:
-    """Raise ConfigError for a program or a variable that does not exist."""
+    """Raise ConfigError if the workload's settings name a program or an environment variable that does not exist."""
     commands = [("argv", tuple(settings.argv))]
     commands += [(f"processes.{name}", process) for name, process in settings.processes.items()]
-    if settings.setup:  # set-up may build a program that is named by a path, so such programs are not checked
+    # The setup commands may build a program that is named by a path, so such programs are not checked.
+    if settings.setup:
         commands = [
             ("setup", settings.setup[0]),
             *(command for command in commands if command[1] and "/" not in command[1][0]),
@@ -107,8 +108,9 @@ def program_environment(config: WorkerConfig, settings: ProgramSettings, *, is_l
 def _without_help(variables: Mapping[str, str]) -> dict[str, str]:
     """Return the variables without the settings that make a driver look for the primary.
 
-    A URL that lists several hosts keeps its setting. A host list in PGHOST is useless without PGTARGETSESSIONATTRS,
-    so it is replaced with the primary's host name.
+    If there are several hosts, the URLs keep those settings, because a host list is useless without them. PGHOST
+    would be useless without PGTARGETSESSIONATTRS for the same reason, so its list is replaced with
+    ``OUTLAST_HOST``, which in a lab is a name for the primary.
     """
     kept = {name: value for name, value in variables.items() if name != "PGTARGETSESSIONATTRS"}
     if "," in kept["PGHOST"]:
@@ -132,7 +134,10 @@ def target_note(settings: ProgramSettings, variables: Mapping[str, str]) -> str:
 
 
 def assistance(settings: ProgramSettings, variables: Mapping[str, str]) -> str:
-    """Return a note for the report if Outlast exported PGTARGETSESSIONATTRS, which may affect the verdict, or ""."""
+    """Return a note for the report if Outlast itself exported PGTARGETSESSIONATTRS, or else "".
+
+    That variable keeps libpq away from read-only servers, so it may affect the verdict.
+    """
     is_ours = not settings.unassisted and "PGTARGETSESSIONATTRS" not in settings.env
     if not (settings.argv and is_ours and variables.get("PGTARGETSESSIONATTRS")):
         return ""

@@ -1,6 +1,7 @@
-"""The settings of HAProxy and PgBouncer that the catalogs read, and their editors.
+"""Reads and edits the settings in the user's HAProxy and PgBouncer files that affect downtime.
 
-Where servers or proxies differ, the slowest value counts, because any of them may keep clients waiting.
+If a timing differs between servers or proxies, the slowest value is used, because any of them may keep clients
+waiting.
 """
 
 from __future__ import annotations
@@ -25,13 +26,17 @@ from outlast.plugins.postgres.editing.haproxy import HaproxyEditor
 
 _COUNT_MAX: Final = 1_000_000
 _TIME_MAX_S: Final = 86_400
-"""An upper limit for imported times, because a cluster file's ``haproxy`` section accepts less than HAProxy does."""
+"""The cap on times that are read from haproxy.cfg.
+
+HAProxy accepts longer times than the ``haproxy`` section of an Outlast cluster file does.
+"""
 
 
 def haproxy_section(proxies: Sequence[HaproxyConfig]) -> dict[str, JsonValue]:
-    """Return a cluster file's ``haproxy`` section with the write backends' health check settings.
+    """Summarise the health check settings in HAProxy's files as the ``haproxy`` section of an Outlast cluster file.
 
-    The result is {} if no backend leads to the cluster.
+    For each proxy, the backends that receive writes are used, or all of its database backends if it has none for
+    writes. The result is {} if those backends list no servers.
     """
     backends = [backend for proxy in proxies for backend in proxy.write_backends or proxy.backends]
     servers = [server for backend in backends for server in backend.servers]
@@ -67,7 +72,7 @@ def pgbouncer_section(poolers: Sequence[PgbouncerConfig]) -> dict[str, JsonValue
 
 
 class DeployedHaproxyEditor(DeployedEditor, HaproxyEditor):
-    """Changes the backends that lead to the cluster, in whichever file they are."""
+    """Edits the HAProxy backends that point to the database servers, in whichever file defines each backend."""
 
     def __init__(self, proxies: Sequence[HaproxyConfig]) -> None:
         sections = (backend.section for proxy in proxies for backend in proxy.backends)

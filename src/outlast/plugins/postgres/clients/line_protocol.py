@@ -24,7 +24,9 @@ _EVENT: Final = re.compile(r"(invoke|ok|fail|info)\s+([0-9]{1,18})(?:\s+(.*))?")
 
 
 class LineRecorder:
-    """Records a program's attempts as its lines are read, using the recorder's first ``OPEN_MAX`` client slots.
+    """Parses a program's output lines, and records the operation attempts that they report in the history.
+
+    Each attempt in flight is recorded under one of the recorder's first ``OPEN_MAX`` client numbers.
 
     Args:
         function: The recorder's numeric code for the operation name under which the attempts are recorded.
@@ -40,7 +42,8 @@ class LineRecorder:
     def record(self, line: str) -> bool:
         """Record a line; return False if it neither begins an attempt nor ends an attempt in flight. O(1).
 
-        An attempt that is superseded, by a retry or by OPEN_MAX newer ones, ends with an unknown outcome.
+        An attempt ends with an unknown outcome if the program retries it without reporting its outcome. So does the
+        oldest attempt in flight, if a new one would exceed ``OPEN_MAX``.
         """
         event = _EVENT.fullmatch(line)
         if event is None:

@@ -4,9 +4,9 @@
                    │                  └── connection lost: unknown
                    └── rejected or connection lost: definitely failed ──▶ ROLLBACK
 
-The end of the reply to COMMIT is the acknowledgement. No server can commit before COMMIT is sent, so any
-earlier error is a definite failure. After that, the rules in ``outcome`` apply. ``SqlWorker`` handles
-connections, scheduling and unsent operations.
+The end of the reply to COMMIT is the acknowledgement. No server can commit before COMMIT is sent, so any earlier
+error is a definite failure. After that, the rules in ``outcome.py`` decide whether an error is a definite failure
+or leaves the outcome unknown. ``SqlWorker`` handles connections, scheduling and unsent operations.
 
 A hot standby does not support serializable transactions (PostgreSQL manual, "Hot Standby: Caveats"). Read-only
 clients, which may connect to any node, therefore use repeatable read instead. Each of their reads sees one
@@ -70,7 +70,7 @@ class _Open:
 
 
 class TransactionWorker(SqlWorker):
-    """Runs the clients of one worker configuration with transactions. Raises the same errors as SqlWorker."""
+    """A ``SqlWorker`` whose clients run each operation as an explicit transaction. It raises the same errors."""
 
     def __init__(self, config: WorkerConfig) -> None:
         super().__init__(replace(config, prepared=False))

@@ -1,4 +1,7 @@
-"""A unified diff of a user's file that applies to its bytes as they are, and shows no secret."""
+"""Builds a unified diff for one of the user's files.
+
+The diff applies to the file's exact bytes, including its line endings, and never shows a line with a secret.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ def _lines(content: bytes) -> list[str]:
 
 
 def with_text(content: bytes, text: str) -> bytes:
-    """Return a file's bytes for an edit of its decoded text, with the same line ends and byte order mark.
+    """Encode ``text``, the edited text of a file, with the line endings and byte order mark of its old ``content``.
 
     Raises NotEditableError for a file that ``patch`` cannot change, such as one in UTF-16.
     """
@@ -70,7 +73,8 @@ def unified_diff(file: str, before: bytes, after: bytes) -> FileDiff:
         trail = _showable(range(last, len(old)), hidden)
         lead = _showable(range(first - 1, -1, -1), hidden)
         if last + trail < len(old):
-            # Both patch and git assume that a hunk with less context below than above is at the end of the file.
+            # Show no more context above the change than below it. Otherwise patch and git would assume that the
+            # hunk is at the end of the file.
             lead, lacks_context = min(lead, trail), lacks_context or not trail
         text += _hunk(old, new, hunk, lead, trail)
     return FileDiff(text, lacks_context)

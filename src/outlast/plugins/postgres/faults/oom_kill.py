@@ -2,8 +2,9 @@
 
 The server's processes are moved to a cgroup with a memory limit (memory.limit_in_bytes or memory.max), and a
 backend then allocates more than that. PostgreSQL treats a killed backend as a crash: it terminates the other
-backends and runs crash recovery. The limit stays in force after that recovery, until the fault is healed.
-Unlike with ``memory_limit``, allocations do not fail. Source: PostgreSQL manual, "Linux Memory Overcommit".
+backends and runs crash recovery. The limit stays in force after that recovery, until the fault is healed. The
+``memory_limit`` fault makes allocations fail, but these faults do not. Source: PostgreSQL manual, "Linux Memory
+Overcommit".
 """
 
 from __future__ import annotations
@@ -133,7 +134,7 @@ class OomKill(Fault):
         return None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Remove the limits, and restart any process that has exited."""
+        """Remove the memory limits, and start any of the targets' services that are no longer running."""
         for target in injection.targets:
             group = cluster.lab.hosts[target].memory
             if group is not None:

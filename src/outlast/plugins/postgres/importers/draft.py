@@ -1,4 +1,4 @@
-"""``Draft``: the evidence that importers collect about one cluster.
+"""``Draft``: the settings and other information that importers collect from the user's files about one cluster.
 
 Settings
     ``take(at, key, value, precedence=…)`` records a value that a file sets. A higher ``Precedence`` replaces a lower
@@ -56,12 +56,12 @@ CLUSTER_NAME_MAX: Final = 42
 
 
 class Draft(DraftState):
-    """The evidence about one cluster, which becomes a cluster document once every file is read."""
+    """What the importers have learned about one cluster. It becomes a cluster document once every file is read."""
 
     __slots__ = ()
 
     def document(self, files: Sequence[str], nodes: int | None) -> Document:
-        """Complete the draft and return it as a cluster document. ``nodes``, if given, overrides the node count."""
+        """Build a cluster document from the collected information. ``nodes``, if given, overrides the node count."""
         return lay_out(self, files, nodes)
 
 

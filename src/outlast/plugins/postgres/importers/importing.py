@@ -1,4 +1,4 @@
-"""Reads a user's files as one cluster: collects the evidence, resolves conflicts, and derives the facts."""
+"""Imports the user's configuration files as one cluster spec, and reports what was inferred from them."""
 
 from __future__ import annotations
 
@@ -42,8 +42,9 @@ class Imported:
 
     Attributes:
         spec: The cluster.
-        notes: How each line was used, in the order of the files and their lines.
-        facts: The manager, nodes, roles, synchronous mode, timing and version, and how each is known.
+        notes: How each line of the user's files was used, sorted by file and then by line.
+        facts: The cluster's main properties (manager, nodes, roles, synchronous mode, timing and version), each
+            with how it was determined.
         warnings: How the lab may behave differently from the user's cluster.
         formats: The formats of the files that were read.
     """
@@ -59,7 +60,7 @@ class Imported:
         return tuple(note for note in self.notes if note.action is action)
 
     def fact(self, name: Fact | str) -> ImportedFact:
-        """Return the fact with this name, such as the manager or the version."""
+        """Return the entry of ``facts`` for one property of the cluster, such as its manager or its version."""
         return {str(fact.name): fact for fact in self.facts}[name]
 
 
@@ -72,18 +73,18 @@ def import_files(
     options: ImportOptions | None = None,
     more: Sequence[tuple[Importer, Source]] = (),
 ) -> Imported:
-    """Return the cluster that files describe together.
+    """Read several configuration files, and return the one cluster that they describe together.
 
     Args:
         files: The paths of the files, or of directories that hold them.
-        machine: The programs that the lab will run.
+        machine: Describes the programs on this machine, which the lab will run.
         format_: The kind of all the files. By default, each file's kind is detected.
         nodes: Short for ``options.nodes``.
         options: The command-line options, which override the files.
         more: Sources that are not files, each with its importer.
 
     Raises:
-        ConfigError: A file is invalid, or the evidence is missing or contradictory.
+        ConfigError: A file is invalid, or the files lack required information or contradict each other.
     """
     options = options or ImportOptions()
     options = normalised(options if nodes is None else replace(options, nodes=nodes))
@@ -141,7 +142,10 @@ def _read_once(
     options: ImportOptions,
     more: Sequence[tuple[Importer, Source]],
 ) -> Draft:
-    """Read the files into a draft. A file that another file includes is read only through that include."""
+    """Read the files, and return the settings and other information that they hold, collected in a ``Draft``.
+
+    A file that another file includes is read only through that include.
+    """
     draft = (
         _read(sources, machine, format_, options, more)
         if more
@@ -152,7 +156,11 @@ def _read_once(
 
 
 def _with_differences(draft: Draft, result: Imported, files: Sequence[str]) -> ClusterSpec:
-    """Return the cluster with its differences, and with the route through its outermost proxy."""
+    """Return the spec, with a list of the ways in which the lab differs from the user's files.
+
+    If the cluster has HAProxy and nothing else determines how clients connect, ``client_route`` is also set: to
+    PgBouncer if the cluster has one, or else to HAProxy.
+    """
     spec = result.spec
     at = At(draft.claims[spec.system][1].file if spec.system in draft.claims else files[0], None, "")
     compare_topology(draft, spec, at)
@@ -213,9 +221,10 @@ def _read_cluster(
 
 
 def _add_program_defaults(draft: Draft) -> None:
-    """Apply the real programs' defaults to the keys for which a lab would use a different default.
+    """Where a lab's default for a setting differs from the default of the real program, use the program's default.
 
-    The defaults of a manager that ``--system`` replaces still apply, so that a synchronous cluster stays synchronous.
+    If ``--system`` replaces the user's cluster manager with another, the defaults of the user's manager still
+    apply, so that a synchronous cluster stays synchronous.
     """
     for name in (draft.replaced_system, draft.system):
         if name is not None and isinstance(manager := system(name), PostgresSystem):
@@ -253,7 +262,7 @@ def _sorted_notes(draft: Draft, files: Sequence[str]) -> tuple[ImportNote, ...]:
 
 
 def _warn_of_substitutes(draft: Draft, result: Imported, timing: Mapping[tuple[str, ...], str]) -> None:
-    """Warn where the lab runs another manager, version or timing than the user may expect."""
+    """Warn if the lab's cluster manager, PostgreSQL version or timeouts may not be those that the user expects."""
     spec = result.spec
     if result.fact(Fact.MANAGER).evidence.basis is Basis.UNKNOWN:
         draft.warn(

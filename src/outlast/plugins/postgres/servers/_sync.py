@@ -7,9 +7,10 @@ from collections.abc import Iterable
 
 
 def synchronous_standby_names(sync: str, standbys: Iterable[str], count: int = 1) -> str:
-    """Return the setting's value for a ``sync`` mode, or "" if the mode is ``off`` or there are no standbys.
+    """Return the value of ``synchronous_standby_names``, or "" if ``sync`` is ``off`` or there are no standbys.
 
-    In the mode ``on``, ``count`` is capped at the number of standbys.
+    ``count`` is the number of standbys that must confirm a commit. If ``sync`` is ``on``, it is capped at the
+    number of standbys.
     """
     names = ['"' + name + '"' for name in standbys]
     if sync == "off" or not names:

@@ -139,8 +139,8 @@ class _Served(Cluster, HasServers, Configurable, Protocol):
 async def _checked(cluster: Cluster, parameters: Mapping[str, str]) -> dict[str, str]:
     """Validate the parameters, and return their values in PostgreSQL's base units. Raises ConfigError.
 
-    This runs ``postgres -C`` on the cached seed directory, which starts no server. If no seed is cached, the
-    values are returned unchecked.
+    This runs ``postgres -C``, which starts no server, on the cached template data directory (the *seed*). If no
+    seed is cached, only the names are checked, and the values are returned unchanged.
     """
     spec = cluster.spec
     install = postgres_of(spec)

@@ -1,4 +1,7 @@
-"""Promotes each node of a soak's rotation in turn. An ineligible node is temporarily made eligible for promotion."""
+"""Promotes one node after another during a soak test.
+
+A node that is not eligible for promotion is made eligible temporarily.
+"""
 
 from __future__ import annotations
 
@@ -78,7 +81,8 @@ class Rotation:
         started = now_ns()
 
         def record(led_ns: int | None, healed: int | None, bit: bool, evidence: str) -> FaultRecord:
-            # The record's times are those of the request. The promotion's duration is stored as ``promoted_s``.
+            # The record's injection times are both the moment of the request. The time from the request to the
+            # promotion is stored separately, as ``promoted_s``.
             led = {} if led_ns is None else {"promoted_s": round(seconds_between(started, led_ns), 3)}
             return FaultRecord(
                 FAULT, (target,), planned_ns, started, started, healed, bit, evidence, {**params, **led}

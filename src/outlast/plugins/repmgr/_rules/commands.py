@@ -88,7 +88,10 @@ def check_follow_is_set(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_promote_acts(deployment: Deployment) -> Iterator[Problem]:
-    """Report a ``promote_command`` that does nothing. A node that cannot win an election may have a dummy command."""
+    """Report a ``promote_command`` that does nothing.
+
+    A node that cannot win an election is not reported, because it never runs the command.
+    """
     for node in deployment.repmgr_nodes:
         if node.may_lead and _is_idle(node["promote_command"].text):
             yield Problem(node["promote_command"])
@@ -151,8 +154,8 @@ def check_follow_does_not_promote(deployment: Deployment) -> Iterator[Problem]:
 def check_promote_uses_repmgr(deployment: Deployment) -> Iterator[Problem]:
     """Report a ``promote_command`` that calls pg_ctl, pg_promote() or ``standby follow`` directly.
 
-    Only ``repmgr standby promote`` records the new primary in repmgr's tables. A script is not reported,
-    because it may run that command.
+    Only ``repmgr standby promote`` records the new primary in repmgr's tables. A command that calls a script is not
+    reported, because the script may run ``repmgr standby promote``.
     """
     for command in _automatic(deployment, "promote_command"):
         bypasses = re.search(r"\b(pg_ctl(cluster)?\s|pg_promote\s*\()", command.text)

@@ -1,4 +1,8 @@
-"""The etcd adapter. It replaces the HTTP layer, so Patroni's retries, failover and watch cache still run."""
+"""Connects Patroni's etcd client to the simulated etcd.
+
+It replaces the HTTP layer, so Patroni's own code for retries, for switching between etcd members and for the watch
+cache still runs.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,10 @@ _LEASE_NOT_FOUND: Final[Message] = {"error": "etcdserver: requested lease not fo
 
 
 class _WatchInterrupter:
-    """Replaces ``Interrupter``, with which Patroni 4.1.6 and later end a watch instead of closing its socket."""
+    """A stand-in for Patroni's ``Interrupter``.
+
+    Patroni 4.1.6 and later use that class to end an etcd watch, instead of closing the watch's socket.
+    """
 
     def __init__(self) -> None:
         self._is_set = False
@@ -182,7 +189,7 @@ class EtcdPool:
 
 
 def install(sandbox: Sandbox, context: Context) -> None:
-    """Replace the libraries under Patroni's etcd client."""
+    """Replace the libraries that Patroni's etcd client imports (python-etcd, urllib3 and dnspython) with stand-ins."""
 
     class EtcdClientBase:
         """A stand-in for the parts of python-etcd's ``Client`` that Patroni uses."""
@@ -217,7 +224,7 @@ def install(sandbox: Sandbox, context: Context) -> None:
         ),
         "dns": stand_in(resolver=None),
     }
-    # This module gets the real urllib3, because it only subclasses urllib3's connections.
+    # Patroni's ``interrupt`` module gets the real urllib3, because it only subclasses urllib3's connections.
     sandbox.overrides["patroni.interrupt"] = {"urllib3": urllib3}
     context.expected += (etcd.EtcdException,)
 

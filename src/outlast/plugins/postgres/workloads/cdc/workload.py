@@ -35,11 +35,11 @@ class ConsumedWorkload(SqlWorkload):
         )
 
     def timeout_refusal(self, name: str, seconds: float | None) -> str:
-        """Refuse every timeout."""
+        """Return why the user cannot set a client timeout. This workload accepts none."""
         return "this workload's consumer has fixed timeouts; to test a writer's timeouts, add the append workload"
 
     def companion(self, context: LoadContext, first: WorkerConfig) -> Companion:
-        """Return the consumer."""
+        """Return the functions that start and stop the replication consumer, which runs alongside the writers."""
         # Imported late: workers do not need it.
         from outlast.plugins.postgres.workloads.cdc.load import CdcLoad
 

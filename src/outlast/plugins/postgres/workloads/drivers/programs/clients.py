@@ -1,4 +1,8 @@
-"""The client loop of the Python programs. Usage: python PROGRAM documented|hardened FIRST_ID CLIENTS."""
+"""The client loop that the Python driver test programs share.
+
+Usage: python PROGRAM documented|hardened FIRST_ID CLIENTS. In the ``hardened`` mode, a client retries an order
+until it is acknowledged. In the ``documented`` mode, it tries each order once.
+"""
 
 import itertools
 import os
