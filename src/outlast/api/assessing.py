@@ -86,9 +86,10 @@ def assess(
             timeouts.
         rpo: The data loss that you accept: a number of writes, or a time such as ``"5s"``. By default none.
         budget: The maximum time to spend.
-        simulate: Whether a simulation proposes further drills.
+        simulate: Whether to search a simulation of the cluster for further drills to run.
         seed: A seed that repeats the random choices of an earlier assessment.
-        translate: Test Outlast's own translation of your files instead of running them as written.
+        translate: Import the settings from your files into a lab that Outlast configures itself, instead of running
+            the files as written.
         only: The names of the only failures to test. If any failure is left out, ``verdict`` cannot be ``pass``;
             read ``selected_verdict`` for the result of the selected failures.
         accept: The names of failures that do not fail the assessment.

@@ -142,7 +142,7 @@ class OwnCluster(ClusterHandle):
         return running
 
     async def _operate(self) -> None:
-        """Run the simulated operator, which acts for systems without a cluster manager, until the block ends."""
+        """Stand in for a human operator, who performs failovers if the cluster has no manager. Runs until cancelled."""
         async with operator(self.running, self._operator_acts):
             await asyncio.Event().wait()
 
@@ -181,12 +181,16 @@ class OwnCluster(ClusterHandle):
 
     @property
     def failover_timeout_s(self) -> float:
-        """``Limits.failover_s``, or else the failover time that the cluster's timeouts imply, plus a margin."""
+        """How long to wait for a failover.
+
+        This is ``Limits.failover_s`` if that is set. Otherwise it is the downtime that the cluster's timeouts
+        imply, plus a margin.
+        """
         return self.limits.failover_s or self.running.model.outage_s + FAILOVER_GRACE_S
 
     @property
     def endpoints(self) -> ConnectionInfo:
-        """The published addresses of the servers."""
+        """The connection details of the PostgreSQL servers, with the ports on 127.0.0.1 that lead into the lab."""
         running = self.running
         if not isinstance(running, HasServers):
             raise UnavailableError(f"{running.spec.system} has no PostgreSQL servers to connect to")
@@ -318,7 +322,10 @@ class OwnCluster(ClusterHandle):
         return tuple(self._runner.run(operate.restart_all(self.running, nodes or everyone, self._say)))
 
     def heal(self) -> None:
-        """Heal all faults, start any stopped servers, and wait for a healthy cluster. Raises ClusterError."""
+        """Heal all faults, start any stopped servers, and wait for a healthy cluster.
+
+        Raises FaultError if a fault cannot be healed, and ClusterError if the cluster does not become healthy.
+        """
 
         async def mend() -> None:
             if self._injections is not None:
@@ -357,7 +364,7 @@ class OwnCluster(ClusterHandle):
             clients: The number of clients.
             rate: Operations per second, or None for no rate limit.
             name: The name under which the run is stored.
-            route: How the clients connect to the primary.
+            route: How the clients connect to the primary, such as through ``haproxy`` or ``pgbouncer``.
             limits: Limits as in a drill's ``checks``, such as the maximum ``outage_s`` or the minimum
                 ``availability``. Omitted limits have their defaults.
             params: The workload's parameters.
@@ -370,8 +377,8 @@ class OwnCluster(ClusterHandle):
             raise ConfigError(
                 reason, key="limits", hint="remove the limit, or use a cluster without fast_forward"
             )
-        # The default rate and number of clients suit Outlast's own clients. A workload that does not support
-        # these options would reject the defaults.
+        # Some workloads do not support a rate or a number of clients, and would reject this method's defaults. For
+        # those workloads, use no rate limit and one client.
         if rate == "200/s" and not getattr(WORKLOADS.get(workload), "takes_rate", True):
             rate = None
         if clients == 4 and not getattr(WORKLOADS.get(workload), "takes_clients", True):

@@ -1,4 +1,4 @@
-"""Finds failed checks that the server's refusals alone explain, so that overload is not blamed for them.
+"""Decides whether a check failed because the server rejected clients, and not because the machine was overloaded.
 
 An overloaded machine delays an answer, but does not refuse a login.
 """
@@ -21,13 +21,13 @@ from outlast.units import NS_PER_S
 REFUSALS: Final = ("28", "3D", "42501", "53100")
 """The SQLSTATEs and classes for a rejected login, a missing database, a missing privilege and a full disk.
 
-Load can cause or prolong the other errors: too many connections, a server that is starting or still read-only,
-and 08P01, which PgBouncer also uses for its timeouts.
+Other errors are not listed, because overload can cause or prolong them. Examples are too many connections, a server
+that is starting or still read-only, and 08P01, which PgBouncer also uses for its timeouts.
 """
 
 
 def refusal_reason(finding: Finding, history: History) -> str:
-    """Return a clause that describes the server's refusals if they alone violate the finding's limit, or else ""."""
+    """Describe how the server refused clients, if the refusals alone exceed the finding's limit, or return ""."""
     check, limit = definition_of(finding.name), finding.limit
     if check.symptom != "outage" and check.slowed is not Slowed.SHARE:
         return ""
@@ -38,7 +38,8 @@ def refusal_reason(finding: Finding, history: History) -> str:
         return f"the server refused clients for {refused_s:.1f} s" if refused_s > limit else ""
     ops = history.ops
     counted = without_probes(ops, ops.invoke_ns >= history.start_ns)
-    # The other checks count only the operations between faults.
+    # Count the same operations as the failed check. ``availability`` covers the whole workload, but the other
+    # checks of failed operations cover only the time in which no fault was active.
     if finding.name != "availability":
         counted &= outside(ops.invoke_ns, fault_windows(history))
     refused = int(np.count_nonzero(counted & (_refused_ops(history) | _locked_out_ops(history))))
@@ -69,9 +70,11 @@ def _refused_ops(history: History) -> Mask:
 
 
 def _locked_out_ops(history: History) -> Mask:
-    """Return the mask of operations that failed between two refused logins of the connection probe.
+    """Return the mask of operations that failed while the server was refusing logins.
 
-    A client that cannot log in records no SQLSTATE.
+    A workload client that cannot log in records no SQLSTATE. So this uses ``history.connections``, the test logins
+    that Outlast makes every second. An operation counts if the test logins just before and after it were both
+    refused.
     """
     ops, attempts = history.ops, history.connections
     is_refused = np.array([False, *(attempt.sqlstate.startswith(REFUSALS) for attempt in attempts), False])

@@ -34,16 +34,16 @@ RECOVERY_WORK_S: Final = 10.0
 WORK_S_MIN: Final = 0.25
 """The minimum amount of work, in seconds, that an activity is assumed to involve.
 
-The amount is otherwise derived from the check's limit, but even a limit of zero involves work that can be slowed
-down.
+The estimate of the work is capped at the check's limit. Without this minimum, a limit of zero would imply that
+there is no work for overload to slow down.
 """
 OUTAGE_DELAY_S_MAX: Final = FAILOVER_WORK_S * (WAKING_SLOWDOWN_MAX - 1)
 
 _SPANS_MAX: Final = 200
 _SHORTEST_TIMEOUT_SHARE: Final = 0.25
-"""The shortest interruption that can cause a failover, as a fraction of the downtime that the timeouts allow.
+"""The shortest interruption of the primary that is assumed to be able to cause a failover.
 
-The timeouts are the cluster manager's, and the fraction is an approximation.
+It is an approximate fraction of the failover downtime that the cluster manager's timeouts allow.
 """
 _NOT_WEIGHED: Final = "no measured delay accounts for it"
 _STARVING: Final = "cpu_starve"
@@ -52,7 +52,7 @@ _STARVING: Final = "cpu_starve"
 
 @dataclass(frozen=True, slots=True)
 class Overload:
-    """The delays that were measured from ``since_ns`` to ``until_ns``.
+    """The delays that CPU contention caused on the machine that ran the lab, from ``since_ns`` to ``until_ns``.
 
     Attributes:
         starved: Whether a fault was consuming the CPUs on purpose. CPU pressure is then ignored.
@@ -120,10 +120,11 @@ def unexplained(
     Args:
         finding: A finding with the verdict ``fail``.
         overload: The delays during the period that the finding covers.
-        history: The run's history. Without it, only durations, throughput and Outlast's own waits can be
-            explained.
+        history: The run's history. If it is None, overload can explain only findings about durations, throughput,
+            or a wait of Outlast's that timed out.
         unsent: The fraction of operations that were not sent because of overload.
-        model_s: The downtime that the manager's timeouts allow. Without it, promotions cannot be explained.
+        model_s: The downtime that the cluster manager's timeouts allow. If it is None, overload cannot explain a
+            missing or unwanted promotion.
     """
     check, margin = definition_of(finding.name), finding.margin
     if finding.evidence and finding.evidence[0].details.get("ended") is False:
@@ -164,8 +165,8 @@ def unexplained(
 def _promotions(finding: Finding, overload: Overload, history: History, model_s: float) -> str:
     """Return why overload does not explain a missing or unwanted promotion, or "".
 
-    The delay must be long enough to make a short fault outlast the manager's timeouts, or to postpone a failover
-    until a long fault is over.
+    Overload explains an unwanted promotion if its delay could make a short fault outlast the manager's timeouts. It
+    explains a missing promotion if its delay could postpone the failover until the fault was over.
     """
     delay_s = overload.delay_s(FAILOVER_WORK_S, FAILOVER_WORK_S, WAKING_SLOWDOWN_MAX)
     shortest_s = model_s * _SHORTEST_TIMEOUT_SHARE
@@ -194,9 +195,11 @@ def _promotions(finding: Finding, overload: Overload, history: History, model_s:
 def _waited_enough(finding: Finding, overload: Overload) -> str:
     """Return why overload does not explain a wait that timed out, or "".
 
-    The slowdown must exceed the factor by which Outlast had already extended its timeouts. There is one
-    exception. If the finding counts too few completed steps and no step failed, the run simply ran out of time.
-    The slowdown must then account for the missing steps.
+    On a busy machine, Outlast already multiplies its timeouts by a factor. Overload normally explains a timeout
+    only if the measured slowdown exceeds that factor.
+
+    A finding with a count, a limit and no evidence is different: nothing failed, but the run completed too few
+    steps in its time. Overload explains that if the run could have reached the limit without the slowdown.
     """
     slowdown = overload.slowdown(FAILOVER_WORK_S) + overload.stalled_s() / FAILOVER_WORK_S
     if (
@@ -219,8 +222,8 @@ def _too_many_failed(
 ) -> str:
     """Return why overload does not explain the number of failed operations, or "".
 
-    Overload explains the operations that were not sent, and those that fall into the time by which it can
-    have prolonged the outages.
+    Overload can account for two groups of operations: those that were never sent, and those that failed because it
+    made the outages longer.
     """
     load_s = (history.end_ns - history.start_ns) / NS_PER_S
     if load_s <= 0 or not len(history.ops):

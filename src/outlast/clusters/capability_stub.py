@@ -1,8 +1,8 @@
 """A stub of a cluster that has not been started, used to find out which capabilities the cluster will have.
 
 The stub is the system's real cluster class, attached to a lab that knows only its hosts' names and addresses.
-Everything that follows from the spec, such as capabilities, routes and process names, is therefore decided by
-the same code as in a running lab.
+Everything that follows from the spec, such as the supported operations, the ways for clients to connect and the
+process names, is therefore decided by the same code as in a running lab.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class PlannedNet:
     """
 
     def unavailable(self, conditions: Conditions) -> None:
-        """Return None: all link conditions are assumed to be available."""
+        """Return None: every network impairment, such as delay or packet loss, is assumed to be supported."""
 
     def unavailable_reset(self) -> None:
         """Return None: connection resets are assumed to be available."""
@@ -66,7 +66,7 @@ def unstarted(spec: ClusterSpec, client_host: str) -> Cluster:
     left_out = {service.name for service in spec.services if absence_reason(spec, service)}
     with TemporaryDirectory(prefix="outlast-unstarted-") as name:
         folder = Path(name)
-        credentials.generate(folder, ())  # a system reads this file when it attaches
+        credentials.generate(folder, ())  # ``attach`` below reads the credentials file.
         hosts = {
             member.name: PlannedHost(member.name, member.address, folder / member.name)
             for member in spec.members()

@@ -6,8 +6,8 @@
 and ``validate`` returns a model or raises a ConfigError with file, key and line. ``cluster`` and ``drill`` define
 the models. Plugins extend the models through ``sections``, ``traits`` and ``choices``.
 
-Each name is imported on first use (PEP 562), because a command that only reads a lab needs neither YAML nor drills.
-``__init__.pyi`` lists the same names for type checkers.
+The package's names are imported on first use (PEP 562). This keeps commands that only inspect a running lab from
+loading the YAML parser and the drill models. ``__init__.pyi`` lists the same names for type checkers.
 """
 
 from importlib import import_module

@@ -64,9 +64,8 @@ def scope_of(key: str) -> Literal["cluster", "drill"] | None:
     ``name`` exists in both. It is treated as the cluster's name, because a drill is named after its file.
     """
     first = key.partition(".")[0]
-    if first != "name" and first in settings_of(
-        DrillSpec
-    ):  # the drill is checked first, because looking up an unknown cluster key reads entry points
+    # Check the drill's keys first. Looking up a key that the cluster lacks is slow, because it searches the plugins.
+    if first != "name" and first in settings_of(DrillSpec):
         return "drill"
     return "cluster" if ClusterSpec.has_setting(first) else None
 

@@ -30,7 +30,7 @@ class FaultContract(LabContract):
 
     Attributes:
         fault: The name of the fault.
-        target: The target of the fault. The default is the fault's ``on`` attribute.
+        target: The target of the fault. If it is None, the fault's default target (its ``on`` attribute) is used.
         params: The parameters to inject the fault with.
         bad_params: Sets of parameters that the fault must reject.
         effect_timeout_s: How long the effect may take to appear or disappear, on an idle machine.
@@ -72,7 +72,10 @@ class FaultContract(LabContract):
         asyncio.run(self._prepare_only(contract_fault, contract_cluster))
 
     def test_it_takes_effect_and_heals(self, contract_fault: Fault, contract_cluster: Cluster) -> None:
-        """The fault takes effect, heals from its journal entry alone and can be healed twice. The cluster recovers."""
+        """The fault takes effect and can be healed twice, after which the cluster recovers.
+
+        Healing must need only the entry in the lab's journal, the on-disk record of the faults that are active.
+        """
         asyncio.run(self._inject_and_heal(contract_fault, contract_cluster))
 
     async def _prepare_only(self, fault: Fault, cluster: Cluster) -> None:

@@ -14,7 +14,8 @@ TRACELESS: Final = frozenset(
 )
 """The mechanisms of faults that change no file, clock or resource limit.
 
-For any other fault, Outlast cannot verify that healing left nothing behind.
+A lab can be reused after such a fault. With other mechanisms, Outlast cannot verify that healing left nothing
+behind.
 """
 
 CPU_BOUND: Final = ("process_kill", "switchover")

@@ -1,4 +1,4 @@
-"""Prints a campaign's report on a terminal."""
+"""Prints the report of a campaign (repeated runs of a drill, with one or more sets of settings) on a terminal."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def campaign_table(campaign: CampaignReport) -> Table:
 
 
 def cell_columns(cell: CampaignCell) -> list[str]:
-    """Return the text of each column in a cell's row of the table."""
+    """Return the table row for one combination of settings, as the text of each column."""
     outage = cell.outage_s
     remarks = {
         "more inconclusive": cell.runs - cell.counted,
@@ -77,7 +77,7 @@ def cell_columns(cell: CampaignCell) -> list[str]:
 
 
 def rate_words(cell: CampaignCell) -> str:
-    """Format a cell's failure rate with its confidence interval, such as ``40% (23–59%)``."""
+    """Format the failure rate of one combination of settings with its confidence interval: ``40% (23–59%)``."""
     if cell.rate is None:
         return ""
     low, high = wilson(cell.failed, cell.counted)
@@ -101,7 +101,7 @@ def lines_below(campaign: CampaignReport) -> Iterator[str]:
 
 
 def comparison_lines(campaign: CampaignReport) -> Iterator[str]:
-    """Yield the first settings that failed, and the comparisons of failure rate and downtime between cells."""
+    """Yield the settings at which each drill began to fail, and how failure rate and downtime differ by settings."""
     for settings in campaign.first_bad:
         yield f"First setting that failed: {settings}"
     for difference in campaign.differences:

@@ -70,7 +70,7 @@ def can_judge(limit: str, workload: Workload) -> bool:
 
 
 def not_installed(drill: DrillSpec) -> list[str]:
-    """Return the drill's workloads that no plugin provides, and the missing checks of its other workloads."""
+    """Return the workloads and checks that the drill needs but that no installed plugin provides."""
     offered = {check.name for check in DECLARED.values() if check.make}
     known = [name for name in drill.workload if name in WORKLOADS]
     return [
@@ -115,7 +115,7 @@ def validate_checks(drill: DrillSpec) -> None:
 
 
 def missing_checker_extra(drill: DrillSpec) -> MissingExtraError | None:
-    """Return an error if the drill's checkers need an extra that is not installed, or else None."""
+    """Return an error if the drill's checkers need a pip extra that is not installed, or else None."""
     extras = (DECLARED[name].extra for workload in drill.workload for name in WORKLOADS[workload].checkers)
     return next(filter(None, (missing(extra) for extra in extras if extra)), None)
 
@@ -123,8 +123,8 @@ def missing_checker_extra(drill: DrillSpec) -> MissingExtraError | None:
 def make_checkers(terms: Terms) -> tuple[Checker, ...]:
     """Return a drill's checkers. A limit that applies to several workloads gets one combined checker.
 
-    Limits that the drill does not set have their default values. The default downtime limit comes from the
-    system's timing model.
+    Limits that the drill does not set have their default values. The default downtime limit is derived from the
+    cluster manager's timeouts.
     """
     # imported lazily, because validating a drill does not need it
     from outlast.checkers.combined import Combined
@@ -145,7 +145,7 @@ def make_checkers(terms: Terms) -> tuple[Checker, ...]:
 def applied_limits(drill: DrillSpec) -> dict[str, Limit | None]:
     """Return the limits that apply to a drill, including the defaults.
 
-    A value of None means that the system's timing model determines the limit.
+    A value of None means that the limit is derived from the cluster manager's timeouts.
     """
     terms = Terms(drill, 0.0, 0, {})
     applied = {check.key for check, _ in _chosen(terms)} | drill.checks.keys()
@@ -163,9 +163,9 @@ def measured_availability(drill: DrillSpec, history: History) -> float | None:
 
 
 def _chosen(terms: Terms) -> Iterator[tuple[CheckDefinition, WorkloadTraits]]:
-    """Yield a drill's checks in order, each with the traits of its workload.
+    """Yield a drill's checks in order, each with a description (``WorkloadTraits``) of the workload that it checks.
 
-    The traits are empty for a check that applies to the drill as a whole.
+    The description is empty for a check that applies to the drill as a whole.
     """
     for name in terms.drill.workload:
         workload = _traits(WORKLOADS[name])
@@ -188,7 +188,7 @@ def _applies(check: CheckDefinition, workloads: Sequence[Workload]) -> bool:
 
 
 def _of_workload(terms: Terms, workload: WorkloadTraits) -> Iterator[CheckDefinition]:
-    """Yield the checks that a workload lists, then the checks that the drill's explicit limits add."""
+    """Yield a workload's own checks, and then the further checks that are needed for the limits that the drill sets."""
     drill = terms.drill
     if not workload.has_unique_writes and not _shares_history(workload.name):
         # Without this check, the workload's checkers would pass a history in which nothing happened.

@@ -30,7 +30,7 @@ class Credentials:
 
 
 def choose(folder: Path, passwords: Mapping[str, str]) -> None:
-    """Store the user's own passwords, keyed by user name, before the lab in ``folder`` is deployed.
+    """Store passwords from the user's configuration, by database role, before the lab in ``folder`` is deployed.
 
     ``generate`` then keeps them instead of creating new ones.
     """

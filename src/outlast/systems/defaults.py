@@ -1,4 +1,4 @@
-"""Compares the settings that a lab renders for a program with the program's own defaults.
+"""Compares the settings that a lab writes into a program's configuration with the program's own defaults.
 
 Systems and services supply the lab's settings and the defaults through their ``rendered_settings`` method.
 """
@@ -55,7 +55,7 @@ class RenderedSettings:
     def differences(self) -> list[SettingDifference]:
         """Return the settings that differ from their defaults, with those that affect a failover first.
 
-        Settings that match the table's ``wiring`` are omitted.
+        Addresses, paths, logins and other settings that every installation must set (``table.wiring``) are omitted.
         """
         table, found = self.table, []
         ranks = {name: rank for rank, name in enumerate(table.failover)}

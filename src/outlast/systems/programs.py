@@ -1,4 +1,7 @@
-"""Finds programs that PyPI does not provide. Plugins list them in ``Plugin.programs`` with their Debian packages."""
+"""Finds external programs, such as HAProxy, that pip cannot install.
+
+Plugins list these programs in ``Plugin.programs``, each with its Debian package.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The description of a system's failover timeouts that ``outlast tune`` needs in order to vary them."""
+"""Describes a cluster manager's failover timeouts, so that ``outlast tune`` can vary them."""
 
 from __future__ import annotations
 
@@ -20,11 +20,12 @@ class Knob:
         steps: The values to try, from the shortest to the longest.
         timing: A function that returns a cluster's timeout settings for one of the ``steps``, with the main timeout
             first.
-        rule_s: A function that returns two bounds from the manager's documentation: the longest stall of the
-            primary that never causes a failover, and the longest stall that may pass without a failover.
+        rule_s: A function that returns two durations, derived from the manager's documentation. If the primary
+            stalls for less than the first, there is no failover. If it stalls for more than the second, there
+            always is.
         model: A function that returns a cluster's expected downtime.
-        in_force: A function that returns all of a cluster's effective timeouts, including those from its profile,
-            keyed by the manager's setting names.
+        in_force: A function that returns all of a cluster's effective timeouts, including those that its
+            ``profile`` setting implies, keyed by the manager's setting names.
         illegal: A function that returns why the manager would reject a cluster's timeouts, or None.
     """
 

@@ -1,4 +1,4 @@
-"""Chart points and log entries from a lab's recent runs, for the time before the lab was watched."""
+"""Reads a lab's recent runs, to fill the web UI's chart and log for the time before the UI started watching it."""
 
 from __future__ import annotations
 
@@ -48,9 +48,8 @@ def _entries(samples: list[tuple[int, Live]]) -> Iterator[tuple[int, LogEntry]]:
         before = live
         start_ms = at_ms - round(live.elapsed_s * 1000)
         for fault in live.faults:
-            what = (
-                f"{fault.fault} on {', '.join(fault.targets)}"  # a fault, or an action such as a switchover
-            )
+            # ``live.faults`` also lists actions, such as a switchover.
+            what = f"{fault.fault} on {', '.join(fault.targets)}"
             began_s = fault.at_s if fault.start_s is None else fault.start_s
             yield start_ms + round(began_s * 1000), LogEntry("fault", f"{what} started")
             if fault.healed_s is not None:

@@ -51,7 +51,7 @@ Answers = Sequence[bytes | None]
 
 
 class Txn(NamedTuple):
-    """The function name and steps of an operation that needs them, such as a transaction or a read.
+    """The details of an operation that is more than the workload's default write, such as a transaction or a read.
 
     Args:
         f: The operation's function name in the history, such as "read".
@@ -96,7 +96,7 @@ def numbered_invocations(process: int) -> Iterator[Invocation]:
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """The settings of the run that a workload's generator receives.
+    """The settings that are passed to ``Workload.generator``.
 
     Args:
         reads_only: Whether this client only reads, as clients of standbys do.
@@ -114,7 +114,10 @@ class Options:
 
 
 class LoadContext(NamedTuple):
-    """Where a workload runs: the cluster, the clients' host, the kind of route they use, and the run's directory."""
+    """Where a workload runs.
+
+    It holds the cluster, the clients' host, how the clients connect (such as ``haproxy``) and the run's directory.
+    """
 
     cluster: Cluster
     host: Host
@@ -123,7 +126,7 @@ class LoadContext(NamedTuple):
 
 
 class FinishedLoad(NamedTuple):
-    """What the final read needs to know after the workloads have stopped.
+    """The information needed to read the data back at the end of a run, after the workloads have stopped.
 
     Args:
         cluster: The cluster, after its faults were healed.
@@ -186,7 +189,7 @@ class Workload:
     params: ClassVar[Mapping[str, Any]] = {}
     """The default value of each parameter, derived from ``parameters``."""
     names_timelines: ClassVar[bool] = False
-    """Whether each acknowledgement reports the PostgreSQL timeline that committed it, as ``two_writers_s`` needs."""
+    """Whether each acknowledged write reports the PostgreSQL timeline that committed it, to detect split brain."""
     first_ack_timeout_s: ClassVar[float] = 20.0
     """How long the workers may take to get their first acknowledgement, in seconds."""
     is_kit: ClassVar[bool] = False
@@ -234,7 +237,10 @@ class Workload:
         return self.is_kit
 
     def check_settings(self, spec: WorkloadSpec) -> None:
-        """Raise ConfigError for a common setting that the clients would ignore. The default rejects ``timeouts``."""
+        """Raise ConfigError if ``spec`` has a general workload setting that this workload's clients would ignore.
+
+        By default, any entry in ``timeouts`` is rejected.
+        """
         for name in spec.timeouts:
             raise ConfigError(
                 "cannot be set: this workload does not use libpq, and its protocol's timeouts are fixed",
@@ -245,7 +251,7 @@ class Workload:
         """Raise UnavailableError if the workload cannot run on a cluster with this spec. This needs no lab."""
 
     def check_access(self, cluster: Cluster, route: str) -> None:
-        """Raise UnavailableError if the clients cannot reach a running cluster through this kind of route."""
+        """Raise UnavailableError if the clients cannot connect to the cluster by ``route``, such as ``haproxy``."""
 
     # Running.
 
@@ -323,8 +329,8 @@ class OwnProgram(Protocol):
 def as_workload(part: Any) -> Workload:
     """Return a workload unchanged, or wrap it in an adapter if it was written for release 0.3.
 
-    The interface of release 0.3 assumed SQL, so the adapter is in the PostgreSQL plugin. It is looked up through
-    ``moved.txt``.
+    The workload interface of Outlast 0.3 assumed SQL, so the adapter is in the PostgreSQL plugin. It is found
+    through ``moved.txt``, the table of names that have moved between modules.
     """
     if getattr(type(part), "worker", Workload.worker) is Workload.worker and hasattr(part, "statement"):
         part = moved_names(__name__)("adapted_workload")(part)

@@ -31,7 +31,7 @@ _RESPONSE_BYTES_MAX: Final = 50 << 20
 _READ_BYTES_MAX: Final = 4 << 20
 """The limit on the bytes read from one partition, unless a single batch is larger.
 
-Even this much can mean iterating over 60,000 batches.
+The limit bounds the time that one read takes: even 4 MiB can hold 60,000 batches to iterate over.
 """
 _CONFIRM_S: Final = 2.0
 _LAG_ENTRIES_MAX: Final = 10_000
@@ -56,12 +56,12 @@ class PendingFetch:
     timer: asyncio.TimerHandle | None = None
     by_shard: dict[Shard, list[PartitionFetch]] = field(default_factory=dict)
     refused: set[Shard] = field(default_factory=set)
-    """The shards that this node cannot serve, either at all or until it has confirmed that it is up to date."""
+    """The shards that this fetch must not read: this node may not serve them, or has yet to prove it is current."""
     replicas: dict[Shard, int] = field(default_factory=dict)
     """The preferred read replica of each shard, or NO_REPLICA if the consumer should stay with this node."""
     awaited: set[Partition] = field(default_factory=set)
     places: dict[PartitionFetch, BatchPlace] = field(default_factory=dict)
-    """The cached position of the first batch to return, for each partition whose available bytes were counted."""
+    """The file position of the first batch to return from each partition, cached by ``_is_due``."""
 
 
 class FetchService:
@@ -108,7 +108,8 @@ class FetchService:
     def _in_turn(self, step: Callable[[PendingFetch], None], pending: PendingFetch) -> None:
         """Run a step of a fetch in the next available time slice, unless the fetch has ended by then.
 
-        One entry can wake a thousand fetches, and each step can iterate over 10,000 partitions.
+        The steps are spread out so that they do not block the event loop: one log entry can wake a thousand
+        fetches, and each step can iterate over 10,000 partitions.
         """
 
         def go_on() -> None:
@@ -131,8 +132,9 @@ class FetchService:
         bound_s = self._settings.fetch_staleness_ms / 1000
         if not bound_s or (not shard.core.leads and time.monotonic() - self._confirmed_at[shard] > bound_s):
             return True
-        # Confirm before reporting an unknown partition or offset. The consumer may have read further on
-        # another node than this node has applied, and OFFSET_OUT_OF_RANGE would make it reset its position.
+        # If a partition or offset is unknown here, check that this node is up to date before reporting the error.
+        # The consumer may have read records on another node that this node has not applied yet, and
+        # OFFSET_OUT_OF_RANGE would make it reset its position.
         return any(
             (partition := shard.machine.partition(wanted.topic, wanted.partition)) is None
             or not partition.start <= wanted.offset <= partition.end
@@ -140,7 +142,10 @@ class FetchService:
         )
 
     def _confirm(self, pending: PendingFetch, asked: set[Shard]) -> None:
-        """Serve a fetch after a linearizable read on each ``asked`` shard. A shard whose read fails is not served."""
+        """Confirm with a linearizable read that each shard in ``asked`` is up to date, and then serve the fetch.
+
+        If a shard's read fails, the fetch gets an error for that shard's partitions.
+        """
         asked_at = time.monotonic()
 
         def confirmed(shard: Shard, outcome: Outcome) -> None:
@@ -203,7 +208,8 @@ class FetchService:
     def _is_due(self, pending: PendingFetch) -> bool:
         """Return whether the fetch should be answered now, because it has an error or enough records.
 
-        A fetch with any records is also due if they span two files, or if counting them exceeds a time slice.
+        A fetch with fewer than ``bytes_min`` of records is also due in two cases: a partition's records span two
+        files, or counting the records takes longer than ``SLICE_S``.
         """
         fetch, size, until = pending.fetch, 0, time.thread_time() + SLICE_S
         for shard, all_wanted in pending.by_shard.items():
@@ -319,7 +325,8 @@ def _error(
         return error
     if not is_served:
         return "NOT_LEADER_OR_FOLLOWER"
-    # Members replicate through Raft, so a replica's fetch gets Kafka's response to an unknown replica.
+    # raftlog replicates through Raft, not through Fetch. A fetch that claims to come from a replica therefore gets
+    # the error that Kafka returns to an unknown replica.
     if pending.fetch.is_replica:
         return "NOT_LEADER_OR_FOLLOWER" if wanted.epoch == NO_EPOCH else "UNKNOWN_LEADER_EPOCH"
     return "" if partition.start <= wanted.offset <= partition.end else "OFFSET_OUT_OF_RANGE"

@@ -1,6 +1,6 @@
 """Password hashes, stored as SCRAM's salted keys (RFC 5802 §3) and computed by scramp.
 
-A hash alone is not enough to log in.
+Someone who steals a stored hash cannot log in with it alone.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class PasswordHash:
 
     @classmethod
     def decoy(cls, name: str, secret: bytes) -> PasswordHash:
-        """Return a hash for an unknown user, which no password matches. A given name always gets the same salt.
+        """Return a fake hash for an unknown user. No password matches it, and each name always gets the same salt.
 
         A salt that changed between attempts would reveal that the user does not exist.
         """

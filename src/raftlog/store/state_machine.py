@@ -38,8 +38,8 @@ PARTITIONS_MAX: Final = 256
 ALL_PARTITIONS_MAX: Final = 10_000
 """The limit on the partitions of all topics together.
 
-It is enforced before a command is proposed, not when it is applied, so that members with different versions
-agree.
+It is enforced before a command is proposed, not when it is applied. Otherwise a member whose version has a
+different limit, or none, would apply the same entry differently.
 """
 _FOLDER_CHARS: Final = 200
 REGISTERS_MAX: Final = 10_000
@@ -60,14 +60,14 @@ class StateMachine:
     def __init__(self, folder: Path, files_open_max: int = 256, shard: int = 0, shards: int = 1) -> None:
         self.folder, self.shard, self.shards = folder, shard, shards
         self.catalog_version = self._deleted_in = 0
-        """The catalog's version, and the version that last deleted a topic (see node/catalog.py)."""
+        """The version of the topic list, and the version at which a topic was last deleted (see node/catalog.py)."""
         self._open_files = OpenFiles(files_open_max)
         self.topics: dict[bytes, Topic] = {}
         self.registers: dict[bytes, bytes] = {}
         self.consumers = ConsumerGroups()
         self.transactions = Transactions(self.topics, self.consumers)
         self.addresses: dict[int, dict[str, Any]] = {}
-        """The addresses that were passed to add-node, by node id."""
+        """The network addresses of the nodes that joined through the ``add-node`` command, by node id."""
         self.garbage: list[Path] = []
         """The files and directories of deleted records. They stay until a snapshot without them has been saved."""
         self._touched: set[Partition] = set()
@@ -77,7 +77,10 @@ class StateMachine:
         The list differs between nodes, so no command may read it.
         """
         self.awaited: dict[bytes, Outcome | None] = {}
-        """The topic commands that this node has forwarded, and their outcomes. No command's effect may depend on it."""
+        """The topic commands that this node forwarded to the leader, each with its outcome (None until applied).
+
+        This dictionary differs between nodes, so no command's effect may depend on it.
+        """
         self._serial = 0
         """A counter that keeps the directory names of new topics unique. It is 0 until a topic is deleted."""
 
@@ -167,8 +170,8 @@ class StateMachine:
         if code == CommandCode.CREATE_SHARDED_TOPIC:
             settings, settled = argument
             if topic is None and settled < self._deleted_in:
-                # A shard that has not applied the deletion would append the new topic's first messages to the
-                # old topic, and then delete them with it.
+                # Some shard may still hold a deleted topic of this name. It would append the new topic's first
+                # messages to that old topic, and lose them when it applies the deletion.
                 return Outcome("a shard has not finished removing a deleted topic; try again")
             return self._create_topic(name, number, settings)
         if topic is None:
@@ -392,8 +395,8 @@ class StateMachine:
         successor.restore(state)
         successor.awaited = self.awaited
         unread = {file.path: file.unverified for file in self.unverified()}
-        # Share the same set objects, because the scrubber may still be verifying through the old
-        # PartitionFile objects.
+        # The background checksum scan may still be using the old PartitionFile objects. Share their sets of
+        # unverified parts, so that its progress also counts for the new objects.
         for file in successor.unverified():
             file.unverified = unread.get(file.path, set())
         return successor

@@ -122,9 +122,12 @@ def _command(*parts: object) -> bytes:
 
 
 def init(name: str, known: ProducerEpoch | None, at_ms: int, timeout_ms: int, unused_id: int) -> bytes:
-    """Take over a transactional id, or bump the epoch of its ``known`` holder.
+    """Return the command for InitProducerId, which assigns a producer id and epoch to a transactional id.
 
-    Any open transaction is aborted. ``holder_of()`` decodes the outcome.
+    If ``known`` is None, a new producer takes the transactional id over. Otherwise ``known`` is the caller's
+    current producer id and epoch, and the caller asks for its next epoch.
+
+    Either way, any open transaction is aborted. ``holder_of()`` decodes the outcome.
     """
     return _command("init", name, known, at_ms, timeout_ms, unused_id)
 
@@ -144,7 +147,10 @@ def add(
 def commit_offsets(
     name: str, who: ProducerEpoch, group: str, generation: int, member: str, offsets: dict[Place, Committed]
 ) -> bytes:
-    """Add offsets to the open transaction, as a member of a generation or without membership (NO_GENERATION)."""
+    """Add a consumer group's offsets to the open transaction.
+
+    ``generation`` and ``member`` identify the group member. Pass NO_GENERATION to skip the membership check.
+    """
     return _command("offsets", name, who, group, generation, member, offsets_state(offsets))
 
 
@@ -171,7 +177,7 @@ def append(name: bytes, topic: bytes, partition: int, batch: bytes) -> bytes:
 
 
 class Transactions:
-    """All transactional ids, by name.
+    """The state of all transactional ids. Its methods apply the transaction commands from the Raft log.
 
     ``topics`` and ``consumers`` belong to the state machine. Transactions write their markers and offsets to
     them.
@@ -243,7 +249,8 @@ class Transactions:
         """Append a batch if its transaction is open and includes its partition.
 
         Args:
-            plain: Applies a command from ``commands.append()``.
+            plain: A function that applies an ordinary, non-transactional append command, given the command and the
+                Raft term.
         """
         at = _APPEND.size + _APPEND.unpack_from(entry.data)[1]
         held, command = self.ids.get(entry.data[_APPEND.size : at].decode()), entry.data[at:]
@@ -281,7 +288,8 @@ class Transactions:
             return _given(held.holder) if known == held.previous else Outcome("INVALID_PRODUCER_EPOCH")
         else:
             self._end(held, term, at_ms, commit=False)
-            # The highest epoch is reserved for fencing after a timeout.
+            # Never hand out EPOCH_MAX, which is reserved for fencing a producer whose transaction timed out. Once
+            # the epochs run out, the holder gets a new producer id instead.
             if held.holder.epoch + 1 < EPOCH_MAX:
                 holder = held.holder._replace(epoch=held.holder.epoch + 1)
         self.ids[name] = TransactionalId(holder, known, timeout_ms, at_ms)
@@ -305,8 +313,9 @@ class Transactions:
     ) -> Outcome:
         if held.open is None or group not in held.open.offsets:
             return Outcome("INVALID_TXN_STATE")
-        # Before KIP-447, producers send no member id or generation. REBALANCE_IN_PROGRESS is ignored, because
-        # no producer expects it here and a matching generation is sufficient.
+        # Producers that predate KIP-447 send no member id or generation, so their membership is not checked. For
+        # the others, a matching generation is sufficient. REBALANCE_IN_PROGRESS is ignored, because no producer
+        # expects that error here.
         refused = may_commit(self._consumers.groups.get(group), generation, member) if generation >= 0 else ""
         if refused not in ("", "REBALANCE_IN_PROGRESS"):
             return Outcome(refused)

@@ -1,4 +1,4 @@
-"""Checks that the features that worked before the faults work again after the recovery."""
+"""Checks that cluster features, such as logical slots and synchronous replication, work again after the faults."""
 
 from __future__ import annotations
 
@@ -14,9 +14,10 @@ from outlast.history.history import History
 
 @dataclass(frozen=True, slots=True)
 class StillWorks:
-    """Compares the features after the recovery with those before the faults.
+    """Compares the cluster's features, such as logical slots, after the recovery with their state before the faults.
 
-    Overload cannot make this check fail, because the run has already waited longer on an overloaded machine.
+    A failure of this check is never blamed on an overloaded machine. On such a machine, the run has already given
+    the features extra time to recover.
     """
 
     name: ClassVar[str] = STILL_WORKS

@@ -19,14 +19,14 @@ from outlast.units import NS_PER_S
 CLIENT_GRACE_S: Final = 1.0
 """How long after a fault is healed a client's error is still attributed to that fault.
 
-A client that was refused during the fault reports the error only after its pause, and then tries again.
+A client that was refused during the fault backs off before it retries, so its error can appear after the healing.
 """
 
 WARM_UP_S: Final = 1.0
-"""How long after the workload starts an unsent operation does not count as an error.
+"""The seconds at the start of the workload in which an operation that could not be sent is not counted as an error.
 
-The workload starts at the first acknowledgement, when the other clients may still be logging in. An error
-from the database counts even during this time.
+The workload counts as started once any client gets an acknowledgement, but at that time the other clients may still
+be logging in. An error from the database counts even during this time.
 """
 
 
@@ -69,7 +69,8 @@ class ErrorsOutside:
         said += f"; {excused:,} more failed during faults" if excused else ""
         times_s = [seconds_in(history, at_ns) for at_ns in ops.invoke_ns[alone].tolist()]
         last_s = seconds_in(history, min(int(ops.complete_ns[alone].max(initial=0)), history.end_ns))
-        span = {"first_s": min(times_s, default=0.0), "last_s": last_s}  # overload is measured over this span
+        # Outlast later checks whether the machine was overloaded during this period, which could explain the errors.
+        span = {"first_s": min(times_s, default=0.0), "last_s": last_s}
         evidence = tuple(
             Evidence(f"{at_s:.3f} s: {ops.error_text(index) or 'never completed'}", (index,), details=span)
             for index, at_s in zip(alone[:EVIDENCE_MAX].tolist(), times_s, strict=False)

@@ -30,7 +30,7 @@ from outlast.units import NS_PER_S
 
 ADD: Final = "add"
 WITHOUT_FAILOVER: Final = "without_failover"
-"""The key in the evidence details for whether one node was the primary throughout the run."""
+"""A key in ``Evidence.details``. Its value is True if only one node was ever seen as the primary during the run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,7 +39,8 @@ class NodeStaleness:
 
     Attributes:
         reads: The number of stale reads.
-        age_s: The greatest age of any of them.
+        age_s: The age of the stalest read: the time from the acknowledgement of the oldest write that it missed to
+            the start of the read.
         oldest: The index of the read with that age.
     """
 
@@ -125,7 +126,7 @@ class StaleReads:
     name: ClassVar[str] = "stale_reads"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Report the greatest age.
+        """Report how far out of date the stalest read was, in seconds.
 
         The verdict is ``invalid`` unless both a write and a read were acknowledged. It is also ``invalid``,
         instead of ``pass``, if the cluster has standbys and none of them served a read.

@@ -1,8 +1,8 @@
-"""A columnar form of the operations of all objects on one time axis, for the tests that need no search.
+"""Stores a history's operations as arrays, for the fast linearizability tests that avoid searching for an order.
 
-The objects' histories are laid end to end, so that a test can process all of them at once. Operations on
-different objects never overlap, and an operation that never completes ends at the end of its object's
-history.
+An object is the register, queue or other value under one key. The objects' histories are laid end to end on one
+time axis, so that a test can process all of them at once. Operations on different objects never overlap, and an
+operation that never completes ends at the end of its object's history.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class Violation:
 
 @dataclass(frozen=True, slots=True)
 class Decision:
-    """The result of a test that needs no search.
+    """The result of a fast linearizability test, which decides without searching for an order of the operations.
 
     Attributes:
         test: The name of the test, for messages.
@@ -58,7 +58,7 @@ class Decision:
 
 @dataclass(frozen=True, slots=True)
 class Values:
-    """The integer codes of a history's values.
+    """Maps each value in a history to a small integer code, so that values can be stored in numpy arrays.
 
     Attributes:
         numbers: The integer values in ascending order. Their codes start at 1.
@@ -97,14 +97,15 @@ class Intervals:
 
     Attributes:
         op: The operation's index in the history.
-        key: The number of its object.
+        key: The index of the object (such as a register) that it operates on.
         begin: The time of its invocation on the common time axis, on which all recorded events have distinct
             times.
         end: The time of its completion, or its object's ``last`` if it was not acknowledged.
         f: Its function, as an index into the history's ``f_names``.
         value: The code of its value, which is NIL, UNSAID or positive.
         expected: The code of the value that a compare-and-set expects, or else UNSAID.
-        odd: Whether the operation has a form that only the search supports.
+        odd: Whether the operation is a compare-and-set whose value is not a known [expected, new] pair. Only the
+            full search can check it.
         acked: Whether the operation was acknowledged.
         first: For each object, a time before all its events.
         last: For each object, a time after all its events.
@@ -189,7 +190,7 @@ def intervals(model: Model, ops: Ops) -> Intervals:
 
 
 def _codes(model: Model, ops: Ops, chosen: I64) -> tuple[I64, I64, Mask, Values]:
-    """Return the ``value``, ``expected`` and ``odd`` columns for the chosen operations, and their value codes."""
+    """Return the ``Intervals`` fields ``value``, ``expected``, ``odd`` and ``values`` for the operations ``chosen``."""
     plain, numbers = ops.value[chosen], ops.value[chosen] != NONE
     odd = ops.f_is("cas")[chosen]  # Cleared below for each cas that has the form [expected new].
     calls: dict[tuple[int, str], int] = {}
@@ -248,7 +249,8 @@ def unheard_of(
     """Return a violation if an operation saw a value before any write of it began. O(n log n).
 
     Args:
-        seen: The cells (see ``Intervals.cell``) that were seen, and the rows of the operations that saw them.
+        seen: Two parallel arrays: the values that were seen, and the rows of the operations that saw them. Each
+            value is given as a cell, a number that combines an object and a value.
         cells: The cell of each row.
         makers: The mask of the rows that write their cell's value.
         verbs: The verbs for seeing and for writing a value, for the message.
@@ -278,11 +280,12 @@ def unheard_of(
 
 
 def chains(follows: I64) -> tuple[I64, I64]:
-    """Return the head of each element's chain and its distance from that head, computed by pointer jumping.
+    """For elements that form linked lists, return the head of each element's list and its distance from that head.
+
+    The algorithm is pointer jumping. An element in a cycle has no head, and gets an element of the cycle instead.
 
     Args:
-        follows: The predecessor of each element, or the element itself if it is a head. For an element in a
-            cycle, the result is an element that is not a head.
+        follows: The predecessor of each element, or the element itself if it is a head.
     """
     root, depth = follows.copy(), (follows != np.arange(len(follows))).astype(np.int64)
     for _ in range(max(1, len(follows)).bit_length() + 1):

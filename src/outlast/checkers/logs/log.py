@@ -33,7 +33,8 @@ class Log:
     """Checks that all reads of a log are prefixes of one order, and that this order is consistent with real time.
 
     Attributes:
-        linearizable: Whether a stale entry, which one read missed and a later read returned, fails the check.
+        linearizable: Whether a stale read fails the check. A read is stale if it misses an entry that it should
+            have seen, but the entry is not lost.
     """
 
     linearizable: bool = True
@@ -212,7 +213,10 @@ def _moved(answers: list[_Read]) -> Iterator[_Violation]:
 
 
 def _against_time(by_value: dict[Hashable, _Append], order: dict[Hashable, int]) -> Iterator[_Violation]:
-    """Yield a violation for each entry that comes earlier in the log than an entry acknowledged before it was sent."""
+    """Yield a violation for each entry whose position in the log contradicts real time.
+
+    Entry A must not precede entry B in the log if B was acknowledged before A was sent.
+    """
     placed = sorted(((place, by_value[value]) for value, place in order.items()), key=lambda pair: -pair[0])
     earliest, by = NEVER, -1
     for _, entry in placed:

@@ -79,7 +79,7 @@ def _orders(history: AppendHistory, anomalies: Anomalies) -> None:
 
 
 def _elements(history: AppendHistory, anomalies: Anomalies) -> None:
-    """Find G1a and garbage-read by looking up which transaction appended each element that was read."""
+    """Find reads of elements that a failed transaction appended (G1a) or that were never appended (garbage-read)."""
     txns, versions, txn_of_mop = history.txns, history.versions, history.txn_of_mop
     reads, key = versions.reads, txns.key[versions.reads]
     failed_mop = txns.outcome[txn_of_mop] == int(Outcome.FAIL)
@@ -260,7 +260,10 @@ def _lost_update(history: AppendHistory, anomalies: Anomalies) -> None:
 
 
 def _cursor(history: AppendHistory, anomalies: Anomalies, reads: I64, appends: I64) -> None:
-    """Find G-cursor: another transaction's append between a read and the paired append to the same key."""
+    """Find G-cursor: a transaction reads a key and appends to it, but another transaction appends in between.
+
+    ``reads[i]`` and ``appends[i]`` are one transaction's read and append of the same key.
+    """
     txns, versions, txn_of_mop = history.txns, history.versions, history.txn_of_mop
     key, seen = txns.key[reads], versions.of_read[reads]
     appended = versions.of_append[appends]
@@ -315,9 +318,10 @@ def _internal(history: AppendHistory, anomalies: Anomalies) -> None:
 def _needs_a_look(history: AppendHistory, order: I64, shared: Mask, suspects: I64) -> Mask:
     """Return the mask of the transactions in ``suspects`` that need a full check of their internal consistency.
 
-    ``suspects`` are the transactions that access a key twice. Most can be cleared by list lengths alone. If reads
-    are prefixes of the version order, a read is correct if its length is that of the transaction's previous read
-    plus the appends in between, and those appends are at the matching positions in the order.
+    ``suspects`` are the transactions that access a key more than once. Most can be cleared by list lengths alone,
+    as long as their reads are prefixes of the key's version order (the final order of its elements). Such a
+    transaction is consistent if each of its appends takes the next position in the list, and none of its reads
+    changes the list's length.
     """
     txns, versions, txn_of_mop = history.txns, history.versions, history.txn_of_mop
     mops = order[shared]

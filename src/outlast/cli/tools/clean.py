@@ -111,16 +111,20 @@ def _entries(folder: Path, older_than_s: float | None) -> tuple[Path, ...]:
 def _finished(run: Path) -> bool:
     """Return whether a stored run is safe to remove.
 
-    The run must not be in use. It must also have a stored result, unless no lab exists at all.
+    The run must not be in use. If its result has not been stored, it may still be in progress, so it is then
+    removable only while no lab exists.
     """
-    # Looking for labs is not enough, because a running assessment has no lab while it simulates.
+    # Checking that no lab exists is not enough, because an assessment has no lab while it runs its simulation.
     if is_in_use(run):
         return False
     return is_stored(run) or _is_ended_assessment(run) or not lookup.labs()
 
 
 def _is_ended_assessment(folder: Path) -> bool:
-    """Return whether an assessment has ended. A running assessment is stored as "interrupted", so that gives False."""
+    """Return whether a directory holds an assessment that has ended and was not interrupted.
+
+    An assessment that is still running is stored as "interrupted" too, so the two cannot be told apart.
+    """
     try:
         return load_assessment(folder).ended != "interrupted"
     except HistoryError:

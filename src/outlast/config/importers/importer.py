@@ -21,7 +21,8 @@ class Importer(Protocol):
     def rank(self) -> int:
         """The importer's position in the order of detection and reading, lowest first.
 
-        Formats that provide the best node names have the lowest ranks.
+        The formats with the best node names have the lowest ranks, so that the nodes get their names from those
+        files.
         """
         ...
 
@@ -30,7 +31,10 @@ class Importer(Protocol):
         ...
 
     def read(self, source: Source, draft: Any) -> None:
-        """Put the file's settings into the draft, with a note for each line. Raises ConfigError with file and line."""
+        """Add the file's settings to ``draft``, the cluster file under construction.
+
+        For each line, also note whether and how it was imported. Raises ConfigError with the file and line.
+        """
         ...
 
 
@@ -39,7 +43,7 @@ class ReadsNodes(Protocol):
     """An importer that the Compose importer can call to read the configuration of a single container."""
 
     def read_node(self, document: Document, file: str, draft: Any, node: Any) -> None:
-        """Read a parsed document into the draft, as ``read`` does.
+        """Add a parsed document's settings to ``draft``, the cluster file under construction, as ``read`` does.
 
         Args:
             node: The node in the draft that the document belongs to, or None if that is unknown.

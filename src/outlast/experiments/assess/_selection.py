@@ -21,10 +21,11 @@ class FailureSelection:
 
     Attributes:
         only: The failures to run, or () for all. If any failure is left out, the verdict cannot be ``pass``.
-        accepted: The failures that run, but neither fail the assessment nor call for a fix.
+        accepted: The failures that still run, but whose findings neither fail the assessment nor get a proposed
+            fix.
         skipped: The failures to leave out. If there are any, the verdict cannot be ``pass``.
-        not_allowed: The optional failures that the ``AssessedPlace`` does not run. If there are any, the verdict
-            cannot be ``pass``, but a fix can still be verified.
+        not_allowed: The optional failures that cannot run in the environment under test, such as an attached
+            cluster. If there are any, the verdict cannot be ``pass``, but a fix can still be verified.
     """
 
     only: tuple[str, ...] = ()
@@ -80,7 +81,11 @@ def failure_names(values: object, option: str) -> tuple[str, ...]:
 
 
 def failures_of(spec: ClusterSpec, place: AssessedPlace | None = None) -> Sequence[FailureMode]:
-    """Return a cluster's standard failures. For labs, the last result is cached, because listing them is slow."""
+    """Return the failure scenarios that an assessment tests on a cluster by default.
+
+    ``place`` is the environment that runs them, such as an attached cluster, or None for Outlast's own labs. For
+    labs, the last result is cached, because building the list is slow.
+    """
     if place is not None:
         return [failure for failure in place.failures(spec) if isinstance(failure, FailureMode)]
     if not _last_listed or _last_listed[0][0] is not spec:

@@ -1,4 +1,4 @@
-"""Tracks an assessment's runs of each failure, and decides from them whether each remedy works."""
+"""Tracks an assessment's runs of each failure scenario, and decides whether each proposed fix (remedy) works."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ class Trial:
     """One drill on one configuration, with the outcomes of its runs.
 
     Attributes:
-        settings: The remedy that the trial tests, or {} for the user's own configuration.
+        settings: The changed settings that the trial tests as a fix, or {} for the user's own configuration.
         suspected: The kind of finding that the simulation predicted, if the simulation proposed the drill.
     """
 
@@ -62,21 +62,21 @@ class Trial:
 
     @property
     def is_complete(self) -> bool:
-        """Whether a run had a verdict on every check."""
+        """Whether at least one run reached a verdict on every check."""
         return any(not outcome.gap for outcome in self.outcomes)
 
     @property
     def is_hopeless(self) -> bool:
-        """Whether retrying is pointless, because a run was refused or ``ATTEMPTS_MAX`` runs were inconclusive."""
+        """Whether retrying is pointless: the drill cannot run as given, or ``ATTEMPTS_MAX`` runs were inconclusive."""
         gaps = [outcome for outcome in self.outcomes if outcome.gap]
         return len(gaps) >= ATTEMPTS_MAX or any(outcome.is_refused for outcome in gaps)
 
     def showing(self, kind: FindingKind) -> list[RunOutcome]:
-        """Return the runs that show a finding."""
+        """Return the runs that show this kind of finding."""
         return [outcome for outcome in self.outcomes if kind in outcome.found]
 
     def judging(self, kind: FindingKind) -> list[RunOutcome]:
-        """Return the runs that show a finding or rule it out."""
+        """Return the runs that were conclusive about this kind of finding: they either showed it or ruled it out."""
         return [outcome for outcome in self.outcomes if kind not in outcome.open_kinds]
 
 
@@ -121,10 +121,11 @@ class _WholeFix:
 
 
 class FailureCase:
-    """A failure, its trial on the user's cluster (``first``) and its trials with remedies.
+    """All runs of one failure scenario: with the user's configuration (``first``), and with each proposed fix.
 
     Args:
-        remedied: Returns the experiment with other settings. Raises ConfigError or UnavailableError.
+        remedied: A function that returns a copy of an experiment with changed cluster settings. It raises
+            ConfigError or UnavailableError.
     """
 
     def __init__(
@@ -144,7 +145,9 @@ class FailureCase:
         self._trials: dict[tuple[str, ...], Trial | str] = {}
         self._remedies: dict[FindingKind, Sequence[Remedy]] = {}
         self._fix: _WholeFix | None = None
-        # The next three attributes apply to the whole assessment, and are used only on its first case.
+        # The next three attributes belong to the whole assessment, so only its first FailureCase uses them. They
+        # hold the corrections from the configuration review, the precautionary settings to add to any fix, and the
+        # rounds of runs that test each proposed fix.
         self._corrections: Settings = {}
         self._precautions: Sequence[Remedy] = ()
         self._rounds: dict[tuple[str, ...], Any] = {}  # the values are _fix.FixRound objects
@@ -155,7 +158,10 @@ class FailureCase:
 
     @property
     def is_essential(self) -> bool:
-        """Whether this is a standard failure, not one from the simulation, and is not marked as ``tolerated``."""
+        """Whether this failure is on the standard list and is not one that the primary should ride out.
+
+        Failures that the simulation proposed are not on the standard list.
+        """
         return self.suspicion is None and not self.experiment.failure.tolerated
 
     @property
@@ -166,7 +172,8 @@ class FailureCase:
     def _is_settled(self) -> bool:
         """Whether this failure has been tested enough for the assessment to pass, apart from any findings.
 
-        A failure that the user accepts needs only one run that shows or rules out something.
+        For a failure named in ``--accept``, one run is enough if it shows or rules out at least one kind of
+        finding.
         """
         outcomes = self.first.outcomes
         if any(outcome.is_inapplicable for outcome in outcomes):
@@ -191,7 +198,10 @@ class FailureCase:
         return self._trials[key]
 
     def remedies_for(self, symptom: ObservedSymptom) -> Sequence[Remedy]:
-        """Return the system's remedies for a symptom. They are cached by kind, because validating them is slow."""
+        """Return the fixes that the cluster manager's plugin proposes for a symptom.
+
+        They are cached by the kind of symptom, because validating them is slow.
+        """
         if symptom.kind not in self._remedies:
             spec = self.experiment.spec
             self._remedies[symptom.kind] = system(spec.system).remedies(spec, symptom)
@@ -204,10 +214,10 @@ class FailureCase:
         )
 
     def _had(self, kind: FindingKind, changed: RunOutcome) -> bool:
-        """Return whether the original cluster already had a kind of finding that the run ``changed`` shows.
+        """Return whether the user's own configuration also had this kind of finding, so that a fix did not cause it.
 
-        A slow recovery also counts as known if a split brain on the original cluster masked an outage at least as
-        long.
+        ``changed`` is the run with the fix. A split brain can hide a slow recovery. A slow recovery in ``changed``
+        therefore also counts as old if an original run had a split brain and an outage that was at least as long.
         """
         if self.first.showing(kind):
             return True
@@ -230,7 +240,7 @@ class FailureCase:
         return f"This change ends automatic recovery: {reason}. {advice}".rstrip(". ")
 
     def findings(self) -> list[Confirmed]:
-        """Return the findings from real runs of this failure without a remedy under test."""
+        """Return the findings from this failure's real (not simulated) runs with the user's own configuration."""
         return [Confirmed(self, kind) for kind in FindingKind if self.first.showing(kind)]
 
 
@@ -304,7 +314,7 @@ class Confirmed:
 
     @property
     def symptom(self) -> ObservedSymptom:
-        """The description of this finding from which the system's plugin derives remedies.
+        """A summary of this finding, which the cluster manager's plugin uses to propose fixes.
 
         It comes from the first run that showed the finding, so that later runs do not change the remedies.
         """
@@ -323,9 +333,11 @@ class Confirmed:
     def candidates(self) -> Sequence[Remedy]:
         """Return the system's candidate remedies for this finding, the smallest change first.
 
-        There are none for a failure that the simulation proposed or the user accepts, for unavoidable downtime, or
-        for the user's program. There are also none for an ``intended_wait``: ending the wait would give up
-        durability, and the remedy for the resulting data loss would bring the wait back.
+        There are none if the simulation proposed the failure, the user accepts it, the downtime is unavoidable, or
+        the assessment tests the user's client program.
+
+        There are also none if the configuration stops writes on purpose (``intended_wait``). A fix for that
+        downtime would give up durability, and the fix for the resulting data loss would bring the downtime back.
         """
         if self.case.suspicion or self.case._is_accepted_by_name or self._is_risk or self.intended_wait:
             return ()
@@ -334,9 +346,9 @@ class Confirmed:
     def remedy(self) -> tuple[Remedy, Attempt] | None:
         """Return the remedy to report for this finding, with its test result, or None if there is no viable remedy.
 
-        If a change is recommended and the finding fails the assessment, the remedy is the finding's part of that
-        change, or all of it if no part addresses the finding's cause. Otherwise it is the smallest candidate that has
-        not been refuted.
+        An assessment may recommend one combined change for all findings. For a finding that fails the assessment,
+        the remedy is then the part of that change that addresses it, or the whole change if there is no such part.
+        In all other cases, the remedy is the smallest candidate that no run has refuted.
         """
         if (fix := self.case._fix) and not self.is_accepted:
             attempt, own = self.attempt(fix.change.settings), fix.parts.get(self.kind)
@@ -420,11 +432,13 @@ class Confirmed:
 
 
 def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
-    """Group the findings that have the same kind and remedy. Failing groups come first, in order of severity.
+    """Group findings by kind and remedy. Groups that fail the assessment come first, the most severe first.
 
-    Data losses with different causes are not merged. Neither are findings that differ in whether they are accepted
-    or by design. The first finding of a group represents the group: preferably one whose remedy is verified or
-    being tested, and otherwise the largest.
+    Data losses with different causes stay in separate groups. So do findings of which only one is accepted, or only
+    one is deliberately allowed by the configuration.
+
+    The first finding of a group represents it. A finding with a verified remedy is preferred, then one whose remedy
+    is being tested, and then the largest.
     """
     groups: dict[object, list[tuple[tuple[bool, bool, float], Confirmed]]] = {}
     for finding in (finding for case in cases for finding in case.findings()):

@@ -29,9 +29,11 @@ RUNS_MAX: Final = 3
 
 
 class _SharingStage(IntEnum):
-    """Categories of failures, in the running order that lets the most failures reuse an earlier failure's lab.
+    """Categories of failure scenarios, in the order in which to run them so that labs are reused the most.
 
-    CPU-bound failures come late, because a core becomes free once no more labs are starting.
+    Failures that need a lab's initial primary come before those that cause a failover, and failures after which a
+    lab cannot be reused come last. CPU-bound failures come late, because by then no more labs are starting and a
+    core is free.
     """
 
     NEEDS_FIRST_PRIMARY = auto()
@@ -61,7 +63,7 @@ class Estimates:
 
 @dataclass(frozen=True, slots=True)
 class Wish:
-    """A request to run a trial.
+    """A request for one more run of a trial, which is one drill with one configuration.
 
     Attributes:
         is_extra: Whether the run is optional, so that the assessment is complete without it.
@@ -79,17 +81,19 @@ def next_trial(
     trial = next(
         (trial for trial in trials if (trial._took_s or estimates.of(trial.experiment)) <= left_s), None
     )
-    # Runs of the user's program share no lab, so reordering them would gain nothing.
+    # Reordering serves to reuse labs. That gains nothing when the user's client program is assessed, because each
+    # of those runs gets a new lab.
     if trial is None or places == 1 or trial.experiment._program:
         return trial
     return _for_throughput(trial, cases, estimates, left_s)
 
 
 def _for_throughput(trial: Trial, cases: Sequence[FailureCase], estimates: Estimates, left_s: float) -> Trial:
-    """Return the standard failure to run instead of ``trial``, in the order that finishes all of them soonest.
+    """Return the trial to run next, reordering the untested standard failures so that all of them finish sooner.
 
-    The order changes only if the queued failures would easily fit into ``left_s`` when run two at a time. The
-    second run to start is a short one, to give the user an early result.
+    ``trial`` is returned unchanged if it is not one of them, or if their total estimated time exceeds 1.5 times
+    ``left_s`` (they might then not all finish, even two at a time). The assessment's second run is a short one, to
+    give the user an early result.
     """
     standard = [case.first for case in listed(cases)]
     queued = [first for first in standard if not first.outcomes and not first.is_running]
@@ -106,7 +110,7 @@ def _for_throughput(trial: Trial, cases: Sequence[FailureCase], estimates: Estim
 
 
 def _quickest_order(experiment: Experiment) -> tuple[_SharingStage, float]:
-    """Return a sort key: by sharing stage, and then longest first, so that no long run is left for the end."""
+    """Return a sort key that favours lab reuse, and then long runs, so that no long run is left for the end."""
     return _stage(experiment), -experiment.load_s
 
 
@@ -131,9 +135,11 @@ def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:
         return
     yield from (verifying := list(_verification(before, rounds[-1])) if rounds else [])
     if (rounds and (required or verifying)) or cannot_start(before):
-        return  # Start no optional runs yet: a new finding would need the machine for another fix round.
+        # Start no optional runs yet. If a required run has a new finding, the machine is needed to test a new fix.
+        return
     if place is not None or any(case.experiment._program for case in before):
-        return  # Outside labs, and for the user's program, run only what the verdict needs.
+        # Skip the optional runs if the cluster is not in Outlast's own labs, or a client program is assessed.
+        return
     groups = grouped(cases)
     yield from _repeats(group[0].case.first for group in _severe(groups))
     yield from _extra(_remedies(group for group in groups if group[0].is_accepted))
@@ -151,7 +157,8 @@ def _unjudged(cases: Sequence[FailureCase]) -> Iterator[Wish]:
 def _verification(before: Sequence[FailureCase], last: FixRound) -> Iterator[Wish]:
     """Yield the runs that test the proposed change against every standard failure.
 
-    Failures that are new or had findings come first, because they are the most likely to require another round.
+    Failures that had findings, or were not tested before the change, come first. They are the most likely to show
+    that the change must be extended and tested again.
     """
     last.begin(before)
     survived = {case.experiment.drill.name: case.experiment.title for case in before if not case.findings()}

@@ -56,8 +56,8 @@ class ForkServer:
 class ForkedProcess:
     """A child of the fork server that runs commands.
 
-    The child exits after a command, unless it keeps that command's lab. It then waits for another command or
-    ``stop``.
+    The child normally exits after one command. If it keeps that command's lab for reuse, it instead waits for
+    another command or for ``stop``.
     """
 
     def __init__(self, server: socket.socket, folder: Path) -> None:
@@ -82,8 +82,8 @@ class ForkedProcess:
         """Run a command as ``Executor.run`` does. Raises UnavailableError if the server has died.
 
         Args:
-            shared: The file that holds a ``StartCopy``, the saved copy from which labs start. If this is None, the
-                drill gets a new lab and removes it afterwards.
+            shared: A file in which labs share the result of a slow startup step, such as initdb (see
+                ``StartCopy``). If this is None, the drill gets a new lab and removes it afterwards.
         """
         loop, is_reused = asyncio.get_running_loop(), self.has_lab
         self.has_lab = False
@@ -121,7 +121,7 @@ class ForkedProcess:
         return await self._number()
 
     async def _number(self) -> int | None:
-        """Return the next number that the server reports, or None if it has died."""
+        """Return the fork server's next message (the child's PID, then its exit status), or None if the server died."""
         message = await asyncio.get_running_loop().sock_recv(self._status, 16)
         return int(message) if message else None
 
@@ -139,7 +139,10 @@ def _taken(file: IO[bytes]) -> bytes:
 
 
 def _moved(end: RunEnd) -> RunEnd:
-    """Move a stored run to a new directory. The lab's next run must be the only run in the current directory."""
+    """Move a finished run's results to a new directory, and return ``end`` with the new path.
+
+    A child that reuses its lab stores every run in the same directory, which must hold only one run at a time.
+    """
     store = Path(end.document["store"])
     place = store.parent.with_name(secrets.token_hex(4))
     place.mkdir(mode=0o700)

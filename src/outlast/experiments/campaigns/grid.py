@@ -1,4 +1,7 @@
-"""The settings that a campaign compares: every combination of some values, or a sample of them."""
+"""Builds the grid of settings for a campaign, which repeats a drill with different settings and compares them.
+
+Each combination of values is a cell of the grid. A campaign runs every cell, or a sample of the cells.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ Settings = tuple[str, ...]
 def grid(
     sets: Sequence[str], axes: Mapping[str, Sequence[str]] | None = None, draw: int | None = None
 ) -> tuple[Settings, tuple[Settings, ...]]:
-    """Return the settings that all runs share, and the settings of each cell.
+    """Return the settings that all runs share, and each combination (grid cell) of the settings that vary.
 
     Args:
         sets: Settings of the form ``key=value``, ``key=a,b`` or ``key=20..60``. Commas inside brackets or

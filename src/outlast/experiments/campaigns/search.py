@@ -1,9 +1,9 @@
 """Searches for a schedule of faults under which a cluster loses a write, has two writers, or does not recover.
 
-The search is coverage-guided. It first tries each fault on its own, except those on a standby, for longer
-than a failover takes. A schedule that causes a new state transition is then extended with one more fault at
-the moment of that transition, because managers tend to go wrong between states. Each schedule costs one run
-on a real cluster, and has at most ``FAULTS_MAX`` faults.
+The search is coverage-guided. It first runs each fault alone (except faults on a standby), and holds it for longer
+than a failover takes. If a schedule makes a node change state in a way not seen before, the search extends that
+schedule with one more fault at the moment of the change. Cluster managers tend to go wrong during such transitions.
+Each schedule costs one run on a real cluster, and has at most ``FAULTS_MAX`` faults.
 
 Source: Meng, Pîrlea, Roychoudhury and Sergey, Greybox Fuzzing of Distributed Systems, CCS 2023.
 """
@@ -33,7 +33,7 @@ FIRST_S: Final = 3.0
 TAIL_S: Final = 8.0
 FAULTS_MAX: Final = 3
 EXPLORE: Final = 0.2
-"""The fraction of a guided search's runs that use a completely random schedule."""
+"""The probability that the search tries a completely random schedule instead of extending an earlier one."""
 
 _ON_NODES: Final = (
     Choice("net_partition", ""),
@@ -61,7 +61,8 @@ class FaultSpace:
 
     Attributes:
         faults: One entry for each fault and target. Each lasts for ``failover_s``.
-        failover_s: The time allowed for a failover, which is slightly longer than the outage model predicts.
+        failover_s: The time allowed for a failover. It is slightly longer than the downtime that the cluster's
+            timeouts imply.
     """
 
     spec: ClusterSpec
@@ -129,11 +130,11 @@ class Explorer:
     """Proposes the schedules to run.
 
     Args:
-        guided: Whether to extend schedules that found new transitions. If False, every schedule is random,
-            which serves as a baseline for comparison.
+        guided: Whether to add faults to schedules that made a node change state in a way not seen before. If False,
+            every schedule is random, which serves as a baseline for comparison.
 
     Attributes:
-        coverage: The transitions that have been seen so far.
+        coverage: The changes of a node's role or state that runs have shown so far.
     """
 
     def __init__(self, space: FaultSpace, rng: random.Random, *, guided: bool) -> None:
@@ -155,7 +156,7 @@ class Explorer:
         return tuple(space.draw(rng, FIRST_S + after_s) for after_s in (0.0, *later))
 
     def learn(self, schedule: Schedule, report: Mapping[str, Any]) -> None:
-        """Record a run's transitions, and remember the new ones as points at which to add a fault.
+        """Record the nodes' state changes in a run. Remember the time of each new kind, to add a fault there later.
 
         Only schedules that passed are extended, because a failing schedule would fail in the same way with
         more faults.
@@ -168,7 +169,11 @@ class Explorer:
 
 
 def _edges(transitions: Sequence[Mapping[str, Any]]) -> Iterator[tuple[float, tuple[object, ...]]]:
-    """Yield each transition without its node's name, together with the roles that all nodes had then."""
+    """Yield the time of each state change, and a key that identifies its kind.
+
+    The key holds the source of the observation, the old and new state, and the sorted roles of all nodes just
+    before the change. It omits node names, so that the same change on another node does not count as new.
+    """
     states: dict[tuple[str, str], tuple[str, str]] = {}
     for change in transitions:
         key, state = (change["node"], change["source"]), (change["role"], change["state"])
@@ -183,8 +188,8 @@ class Counterexample:
     """One kind of failure that the search found.
 
     Attributes:
-        run: The number of the first run that failed in this way. ``schedule``, ``reason`` and ``store`` are
-            from that run.
+        run: The number of the first run that failed in this way. ``schedule``, ``reason`` and ``store`` (the
+            directory of the stored results) are from that run.
         times: The number of runs that failed in this way.
     """
 
@@ -198,7 +203,7 @@ class Counterexample:
 
 @dataclass(slots=True)
 class ScheduleSearch:
-    """Runs the schedules that an explorer proposes.
+    """Runs each schedule of faults that ``explorer`` proposes as a drill, and collects the failures.
 
     Attributes:
         folder: The directory for the generated drill files.

@@ -1,9 +1,9 @@
 """Shrinks a failing drill to a minimal schedule of faults that still fails.
 
-The algorithm is delta debugging. It tries each half of the schedule alone, then each quarter alone and left
-out, and so on, until no single fault can be removed. For n faults, it tries about 2 log n schedules if one
-fault causes the failure, and O(n²) at worst. Runs are not deterministic, so each schedule is run several
-times and counts as failing if enough of the runs fail.
+The algorithm is delta debugging. It tries each half of the schedule alone. It then tries each quarter alone, and
+the schedule without each quarter, and so on, until no single fault can be removed. For n faults, it tries about 2
+log n schedules if one fault causes the failure, and O(n²) at worst. Runs are not deterministic, so each schedule is
+run several times and counts as failing if enough of the runs fail.
 
 The idle time that removed faults leave behind is cut out, so a shorter schedule also runs faster. The faults
 just before the failure are tried first, which usually avoids all the long runs. Finally, the workload, the
@@ -61,7 +61,7 @@ class Tally:
     """The results of the runs of one schedule.
 
     Attributes:
-        store: The store of a run that failed, or "".
+        store: The directory with the stored results of a run that failed, or "" if none failed.
     """
 
     failed: int = 0
@@ -98,8 +98,9 @@ async def smallest(kept: Kept, fails: Callable[[Kept], Awaitable[bool]]) -> Kept
 def with_faults(drill: DrillSpec, kept: Kept) -> DrillSpec:
     """Return the drill with only the kept timeline entries, shortened by the time that the others took.
 
-    The gap between two kept entries is the larger of two original gaps: the one after the first entry, and
-    the one before the second. If any entry repeats, the original times are kept.
+    If entries between two kept entries A and B are removed, the new gap from A to B is the larger of two original
+    gaps: from A to the next entry, and from the previous entry to B. If any entry repeats, the original times are
+    kept.
     """
     whole = sorted(drill.timeline, key=lambda entry: entry.at_s)
     if len(kept) == len(whole) or any(entry.every_s for entry in whole):
@@ -118,7 +119,11 @@ def with_faults(drill: DrillSpec, kept: Kept) -> DrillSpec:
 
 
 def suspects(drill: DrillSpec, history: History, findings: Sequence[Mapping[str, Any]]) -> Kept:
-    """Return the last faults before the earliest operation in the findings' evidence, or () if there is none."""
+    """Return the faults that most likely caused the findings, or () if their evidence names no operation.
+
+    These are the last ``SUSPECTS`` faults that began before the earliest operation in the evidence, or up to
+    ``UNREPLICATED_S`` after it.
+    """
     ops = [op for finding in findings for piece in finding["evidence"] for op in piece["ops"]]
     if not ops:
         return ()
@@ -289,7 +294,7 @@ class Shrinker:
         return tally.failed >= self.repeats.needed or passed > self.repeats.of - self.repeats.needed
 
     async def _once(self, file: Path, tally: Tally, seed: int) -> None:
-        """Run a drill once, with retries, and add the result to ``tally`` unless every attempt is inconclusive."""
+        """Run a drill, retrying inconclusive runs, and add the result to ``tally`` unless all were inconclusive."""
         report = await judged(self.executor, ["drill", str(file), "--seed", str(seed)])
         if report is None:
             return

@@ -25,7 +25,9 @@ _BLOCK: Final = 1 << 15
 
 
 class GeneralReaderNeededError(Exception):
-    """Raised if the fast path cannot represent a history, so that the caller falls back to the general reader.
+    """Raised if the fast, template-based reader cannot represent a history.
+
+    The caller then falls back to the general reader, which parses every event in full.
 
     This is rare. An example is a history without invocations.
     """
@@ -38,7 +40,8 @@ class EventColumns:
 
     Attributes:
         shapes: The shapes, indexed by their numbers.
-        runs: The number of each distinct *run*, by its text. A run is a bracketed list of three or more integers.
+        runs: Maps the text of each distinct list of three or more integers to an ID. Such a list fills a single
+            slot, which holds that ID.
         problem: The error for the first invalid event. Events after it are not stored.
     """
 
@@ -78,7 +81,7 @@ class EventColumns:
             self._line.frombytes(line.tobytes())
 
     def add_form(self, form: Any, line: int) -> None:
-        """Add an event that the general reader has parsed. If the event is invalid, record the error in ``problem``."""
+        """Add an event that was parsed in full, not matched to a template. If it is invalid, set ``problem``."""
         if self.problem is not None:
             return
         try:
@@ -91,7 +94,7 @@ class EventColumns:
 
     @property
     def shape(self) -> I32:
-        """The number of each event's shape, which is the template that the event shares with similar events."""
+        """For each event, the index in ``shapes`` of the template that it shares with similar events."""
         return np.frombuffer(self._shape, dtype=np.int32)
 
     def line(self, event: int) -> int:
@@ -155,7 +158,7 @@ class EventColumns:
 
     @cached_property
     def _run_texts(self) -> Objects:
-        """The text of each stored integer list (run) as compact JSON, without its brackets."""
+        """The text of each integer list in ``runs``, as compact JSON, without its brackets."""
         return np.array([run.replace(b", ", b",").replace(b" ", b",").decode() for run in self.runs], object)
 
 

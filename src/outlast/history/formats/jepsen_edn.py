@@ -19,7 +19,9 @@ from outlast.history.op import Ops
 
 
 def read_jepsen_edn(text: str, file: str | None = None) -> Ops:
-    """Return the client operations of a Jepsen history, using the general reader instead of the fast path. O(length).
+    """Return the client operations of a Jepsen history. O(length).
+
+    This reader parses every event in full. It is slower than the template-based reader, but accepts any valid file.
 
     Args:
         text: The entire file.
@@ -34,8 +36,8 @@ def read_jepsen_edn(text: str, file: str | None = None) -> Ops:
 def _records(text: str, wrapped: bool) -> list[tuple[Any, int]]:
     """Parse complete records, or raise HistoryError.
 
-    A sentinel form is appended to detect an unfinished comment or ``#_``, either of which would swallow the
-    sentinel.
+    A sentinel ``nil`` is appended before parsing. If it is missing from the result, the text ended inside a comment
+    or after ``#_`` (EDN's discard marker), and so is incomplete.
     """
     forms = read_forms(text + " nil", depth_max=DEPTH_MAX - wrapped)
     if not forms or forms.pop()[1] <= len(text):
@@ -44,7 +46,10 @@ def _records(text: str, wrapped: bool) -> list[tuple[Any, int]]:
 
 
 def _ending(opening: str, rest: str, line: int, file: str | None) -> Iterator[tuple[Any, int]]:
-    """Parse the rest of a file. One empty map and blank lines stand in for the earlier events, to keep line numbers."""
+    """Parse the end of a file whose earlier events were already read, and yield each event with its line.
+
+    A dummy ``{}`` replaces the earlier events, and blank lines keep the line numbers correct.
+    """
     text = opening + "{}" + "\n" * (line - 1 - opening.count("\n")) + rest
     forms = read_forms(text, file)
     if not forms or forms[0] != ({}, len(opening)):  # something follows the closing bracket

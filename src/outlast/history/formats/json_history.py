@@ -25,7 +25,9 @@ _NO_CLIENTS: Final = ("nemesis", ":nemesis")
 
 
 def read_json(stream: TextIO, file: str | None = None) -> Ops:
-    """Return the client operations of a JSON history, using the general reader instead of the fast path.
+    """Return the client operations of a JSON history.
+
+    This reader parses every event in full. It is slower than the template-based reader, but accepts any valid file.
 
     Raises:
         HistoryError: The history is invalid. The error names the line.
@@ -39,7 +41,11 @@ def _events(stream: TextIO, file: str | None, first_line: int = 1) -> Iterator[t
 
 
 def _ending(opening: str, rest: str, line: int, file: str | None) -> Iterator[tuple[Any, int]]:
-    """Parse the rest of a file. One empty object stands in for the earlier events, and is left out of the result."""
+    """Parse the end of a file whose earlier events were already read, and yield each event with its line.
+
+    To make ``rest`` parse on its own, the file's opening bracket (if any) and a dummy ``{}`` are put before it. The
+    dummy is left out of the result.
+    """
     return islice(_events(io.StringIO(opening.strip() + "{}" + rest), file, line), 1, None)
 
 

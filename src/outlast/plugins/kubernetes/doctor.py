@@ -24,7 +24,10 @@ _NOT_PRIVILEGED: Final = "the namespace's Pod Security level is not privileged"
 
 
 async def examine_in_kubernetes(cluster: KubernetesCluster) -> list[Diagnosis]:
-    """Run the checks and return the diagnoses. Apart from the relay pod, nothing is created or changed."""
+    """Run the checks and return the diagnoses.
+
+    Nothing is created or changed, except for the relay pod through which Outlast connects to the servers.
+    """
     section = cluster.section
     try:
         await cluster.check_access()
@@ -41,7 +44,8 @@ async def examine_in_kubernetes(cluster: KubernetesCluster) -> list[Diagnosis]:
         found.append(Diagnosis(rbac.REPORTS, CheckState.NOTE, said, denial.remedy))
     try:
         found += await examine_attached(cluster)
-        await cluster.ephemeral.survey(*ContainerUse)  # the survey needs the relay's image
+        # Dry-run each kind of ephemeral container. This comes second, because it needs the relay pod's image.
+        await cluster.ephemeral.survey(*ContainerUse)
     except OutlastError as error:
         found.append(Diagnosis("relay", CheckState.UNSEEN, error.message, error.hint))
         return found + await _actions(cluster, pods, is_surveyed=False)
@@ -81,10 +85,11 @@ def _pods(cluster: KubernetesCluster, pods: Mapping[str, Pod]) -> list[Diagnosis
 async def _actions(
     cluster: KubernetesCluster, pods: Mapping[str, Pod], *, is_surveyed: bool
 ) -> list[Diagnosis]:
-    """Report for each action whether it is possible and allowed.
+    """Report for each fault and each action, such as a switchover, whether it is possible and the user allowed it.
 
     Args:
-        is_surveyed: Whether ephemeral containers were tested in a dry run.
+        is_surveyed: Whether a server-side dry run has tested if the pods accept the ephemeral containers that
+            inject faults.
     """
     attached, containers = cluster.attached, cluster.denials.get(rbac.CONTAINERS)
     is_restricted = bool(containers and pods) and await _is_restricted(cluster, next(iter(pods.values())))
@@ -135,10 +140,11 @@ def _action(
 
 
 async def _is_restricted(cluster: KubernetesCluster, pod: Pod) -> bool:
-    """Return whether Pod Security would reject the ephemeral container.
+    """Return whether Pod Security would reject the ephemeral container that injects network faults.
 
-    This is used when RBAC does not let the user try to add an ephemeral container. It creates a pod with the same
-    container in a dry run, because the namespace's labels would not reveal a cluster-wide default.
+    This is used when RBAC forbids even a dry run of adding an ephemeral container. Instead, it dry-runs the
+    creation of a pod that has the same container. Reading the namespace's Pod Security labels would not be enough,
+    because they do not show a cluster-wide default.
     """
     database = pod.container(cluster.section.container)
     container = container_document(ContainerUse.NETWORK, database["image"], cluster.attached.python, database)

@@ -22,13 +22,13 @@ _INSTANCE_MANAGER: Final = "manager"
 
 
 class PodSignal(EphemeralFault):
-    """process_pause and process_kill. The cluster manager or the kubelet restarts a killed process."""
+    """The faults process_pause and process_kill for pods. The cluster manager or kubelet restarts a killed process."""
 
     probe_s = 0.5
 
     @property
     def _programs(self) -> dict[str, str]:
-        """The program that each value of the parameter ``process`` means."""
+        """Maps each valid value of the fault's ``process`` parameter to the name of the program to signal."""
         attachment = self.cluster.attached.attachment
         manager = attachment.process if attachment else ""
         if self.cluster.section.operator == "cloudnative-pg":
@@ -45,7 +45,7 @@ class PodSignal(EphemeralFault):
             )
 
     async def check_pod(self, pod: Pod, agent: CarriedAgent, params: Mapping[str, JSON]) -> None:
-        """Reject a target that runs as PID 1, which ignores both signals when they come from inside its namespace.
+        """Reject a program that runs as PID 1, which ignores SIGSTOP and SIGKILL from inside its own PID namespace.
 
         Pausing Patroni is an exception. As PID 1, it only forwards signals to a child that does all the work,
         and that child can be paused.
@@ -115,5 +115,5 @@ class PodSignal(EphemeralFault):
         return {pid: state for pid, state, _parent in running if pid != 1}
 
     async def _ended_container(self, held: HeldFault) -> str:
-        """Return the evidence if the kill ended the entire container, including the agent. Otherwise return ""."""
+        """Return a description if the kill ended the whole container, including Outlast's helper process, or ""."""
         return "" if self.lasts or held.agent.is_connected else await self.loss_explained(held)

@@ -15,7 +15,10 @@ from outlast.plugins.kubernetes.spec import KubernetesSpec
 
 
 class PodWitness:
-    """An ``identity.Witness`` for pods. It fetches a fresh pod list, because a watch can fall behind unnoticed."""
+    """Verifies that Outlast's database connections reach the intended pods. Implements ``identity.Witness``.
+
+    It fetches a fresh pod list each time, because a Kubernetes watch can fall behind unnoticed.
+    """
 
     def __init__(self, attached: KubernetesSpec, watch: PodWatch) -> None:
         self._attached, self._watch = attached, watch
@@ -44,7 +47,9 @@ def renamed_pods(
 ) -> WrongTargetError | None:
     """Return an error if the nodes' pods were replaced by pods with other names, otherwise None.
 
-    The selector may also match pods that are not replacements: backup jobs, relays and ``bystanders``.
+    The cluster's label selector may also match pods that are not replacements, so these are ignored: the pods of
+    Jobs (such as backups), Outlast's own relay pods, and ``bystanders``. The latter are the names of other pods
+    that already existed alongside all of the nodes' pods.
     """
     known = {node.host for node in attached.nodes}
     servers = {

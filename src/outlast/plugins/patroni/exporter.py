@@ -1,4 +1,4 @@
-"""The exporter's probe for Patroni: whether each Patroni is alive, and the cluster state in etcd."""
+"""Collects Patroni's state for the lab's Prometheus exporter: whether each Patroni is alive, and its keys in etcd."""
 
 from __future__ import annotations
 

@@ -10,7 +10,9 @@ from outlast.systems.tuning import Knob
 
 
 def _rule(spec: ClusterSpec) -> tuple[float, float]:
-    """Return two stall durations in seconds: below the first there is no failover, and above the second there is.
+    """Return two bounds, in seconds, on how long the primary can be unresponsive before a failover.
+
+    A stall shorter than the first bound causes no failover, and a stall longer than the second always does.
 
     Each bound has a margin of one second, because keepers report once a second and the monitor decides only
     when a report arrives.

@@ -38,7 +38,11 @@ BALANCER_AGENT: Final = "outlast.plugins.pgpool.balancer_agent"
 
 
 class BalancedServers(ReplicationCluster):
-    """Servers behind Pgpool-II, which triggers failovers. Each balancer keeps a copy of the leadership record."""
+    """PostgreSQL servers behind one or more Pgpool-II instances (balancers), which trigger failovers.
+
+    Each balancer keeps a copy of the leadership record, a file in which Outlast names the current primary and its
+    synchronous standbys.
+    """
 
     _config_files = (
         *ReplicationCluster._config_files,
@@ -54,7 +58,7 @@ class BalancedServers(ReplicationCluster):
         self.model = settings.outage_model(spec)
 
     def number(self, node: str) -> int:
-        """Return a node's backend number."""
+        """Return the number by which Pgpool-II identifies a node, as in ``backend_hostname0``."""
         return settings.node_ids(self.spec)[node]
 
     # Status
@@ -95,7 +99,10 @@ class BalancedServers(ReplicationCluster):
         return attached_nodes(self.balancers.hosts, settings.node_ids(self.spec))
 
     async def _serves(self, way: str) -> bool:
-        """Return whether a query through the published port ``way`` succeeds, or the port is not yet published."""
+        """Return whether a query through ``way``, which names a Pgpool-II host or the virtual IP, succeeds.
+
+        Also return True if its port is not yet forwarded out of the lab, because no query can be tried then.
+        """
         return self.published(way) is None or await answers_query(self, [(way, self.spec.database)])
 
     async def _backend(self, node: str) -> NodeInfo | None:
@@ -105,7 +112,7 @@ class BalancedServers(ReplicationCluster):
     def _balancing(
         self, balancer: str, nodes: list[NodeView], primary: str | None, backends: tuple[NodeInfo, ...] | None
     ) -> str:
-        """Return why a balancer is not healthy, or "" if it has every node attached and knows the right primary."""
+        """Return why a Pgpool-II is unhealthy, or "" if it has every node attached and knows the right primary."""
         if backends is None:
             return f"{balancer} is not responding"
         statuses = {backend.address: backend.status for backend in backends}
@@ -118,7 +125,7 @@ class BalancedServers(ReplicationCluster):
         return ""
 
     def routes(self) -> tuple[RouteView, ...]:
-        """Return the routes for writes and reads. They are the same, because Pgpool-II routes each query itself."""
+        """Return the connection details for writes and reads. They are equal, because Pgpool-II routes each query."""
         hosts = [(self.spec.virtual_address() or self.balancers.hosts[0].address, settings.MAIN_PORT)]
         return tuple(
             RouteView(
@@ -155,10 +162,10 @@ class BalancedServers(ReplicationCluster):
         return (PROCESS, rest.PROCESS) if node in self.balancers.names else (POSTGRES,)
 
     async def start_node(self, node: str) -> None:
-        """Start Pgpool-II on a balancer, or the agent and the server on a database node.
+        """Start Pgpool-II on a balancer host, or Outlast's failover agent and PostgreSQL on a database node.
 
-        The server starts in the role that the leadership record gives it, unless the failover command is
-        custom.
+        PostgreSQL starts as the primary only if the leadership record, Outlast's note of the current primary, names
+        this node. If the user set a custom ``failover_command``, the data directory determines the role instead.
         """
         if node in self.balancers.names:
             await self._start_balancer(self.lab.hosts[node])
@@ -167,8 +174,8 @@ class BalancedServers(ReplicationCluster):
             return
         await self.start_agent(node)
         if "failover_command" in PGPOOL.of(self.spec):
-            # A custom failover command does not update the record, so the server starts in the role that its
-            # data directory has.
+            # A custom failover command does not update Outlast's record of the current primary, so the server
+            # starts in the role that its data directory has.
             if not await self.server_pids(node):
                 await self.server_config(node).server.start(START_TIMEOUT_S)
             await self._attach_again(node)
@@ -178,15 +185,18 @@ class BalancedServers(ReplicationCluster):
             if node == record.primary:
                 await self.resume(node)
         if node != record.primary:
-            # Do not hold the lock here, because the failover command needs it. Starting a standby is safe
-            # without it.
+            # Do not hold the lock on the leadership record here, because the failover command needs it. Starting a
+            # standby is safe without it.
             await self.bring_back(node)
             if await self._streams(node, record.primary):
                 await self._wait_for_again(node)
         await self._attach_again(node)
 
     async def _wait_for_again(self, node: str) -> None:
-        """Make a recovered node a synchronous standby again. This is the operator action ``sync_standbys``."""
+        """Make a recovered node a synchronous standby again, as a human operator would.
+
+        Nothing is done if the operator action ``sync_standbys`` is turned off for this lab.
+        """
         if not operator_log.allows(self.lab.folder, "sync_standbys"):
             return
         before = self.leadership.read().waits_for
@@ -197,7 +207,10 @@ class BalancedServers(ReplicationCluster):
             operator_log.record(self.lab.folder, "sync_standbys", record.primary, detail)
 
     async def _attach_again(self, node: str) -> None:
-        """Attach a node that Pgpool-II has detached. This is the operator action ``attach``."""
+        """Attach a node that Pgpool-II has detached, as a human operator would.
+
+        Nothing is done if the operator action ``attach`` is currently not allowed for this node.
+        """
         if operator_log.allows(self.lab.folder, "attach", node):
             await self._attach(node)
 
@@ -211,7 +224,7 @@ class BalancedServers(ReplicationCluster):
         if self._balancers_have_agents:
             await self.start_agent(host.name)
         if rest.unavailable() is None:
-            await rest.start(host)  # start the API before Pgpool-II, because its imports take a second
+            await rest.start(host)  # Start the REST API first, because it takes a second to load.
         await process.start()
 
     async def _attach(self, node: str) -> None:
@@ -254,7 +267,7 @@ class BalancedServers(ReplicationCluster):
         await wait_for(unmet, ATTACH_TIMEOUT_S, f"Pgpool-II to attach {node}")
 
     async def start_agent(self, member: str) -> None:
-        """Start the agent of a node or a balancer, unless it is already running."""
+        """Start Outlast's helper process on a database node or a Pgpool-II host, unless it is already running."""
         host = self.lab.hosts[member]
         module = BALANCER_AGENT if member in self.balancers.names else NODE_AGENT
         if not await _runs(host, agent.PROCESS):
@@ -263,7 +276,7 @@ class BalancedServers(ReplicationCluster):
             )
 
     async def write_files(self) -> None:
-        """Write the configuration files of the balancers, the commands and the agents for the current spec."""
+        """Write the configuration of Pgpool-II, its failover script and Outlast's helper processes, from ``spec``."""
         spec = self.spec
         for node in spec.nodes:
             config = self.server_config(node.name)

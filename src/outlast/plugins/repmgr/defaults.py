@@ -45,7 +45,7 @@ REPMGR: Final = DefaultsTable(
 
 
 def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
-    """Return the repmgr and PostgreSQL settings as they are rendered for the initial primary."""
+    """Return the repmgr and PostgreSQL settings that a lab writes into the initial primary's configuration files."""
     options = {f"conninfo.{name}": value for name, value in settings.connection_options(spec).items()}
     stated = {
         *section.REPMGR.of(spec),

@@ -71,12 +71,12 @@ class RepmgrImporter:
         return "conninfo" in names and bool(names & {"node_id", "node_name"})
 
     def read(self, source: Source, draft: pg.Draft) -> None:
-        """Add the file's node or witness, and its settings, to the draft."""
+        """Add the file's node (or repmgr witness server) and its settings to ``draft``, the cluster being imported."""
         take_repmgr_conf(draft, source, None)
 
 
 def take_repmgr_conf(draft: pg.Draft, source: Source, node: pg.DraftNode | None) -> None:
-    """Import a repmgr.conf into the draft.
+    """Import a repmgr.conf into ``draft``, the cluster description that is being built from the user's files.
 
     Args:
         node: The node that the file belongs to. If it is None, the file's ``node_name`` and ``conninfo``
@@ -126,7 +126,7 @@ def take_repmgr_conf(draft: pg.Draft, source: Source, node: pg.DraftNode | None)
 
 
 def _note_missing(draft: pg.Draft, lines: Mapping[str, Assignment], at: At) -> None:
-    """Record a difference for each setting that the file omits but the lab sets."""
+    """Record that the lab differs from the user's cluster wherever the file omits a setting that the lab sets."""
     for name, command in _USUAL_COMMANDS.items():
         if name not in lines:
             draft.differ(at, f"{name} is not set", f"the lab uses repmgr {command}")
@@ -218,8 +218,8 @@ def _take_connection(draft: pg.Draft, options: Mapping[str, str], at: At) -> Non
     kept = " ".join(f"{name}={options[name]}" for name in settings.CONNECTION_MAXIMA if name in options)
     if kept:
         draft.take(at, ("repmgr", "conninfo"), kept)
-    # Keep the lab from adding connection timeouts that the user's file lacks. Any conninfo value replaces the
-    # lab's timeouts, and keepalives=1 is libpq's default, so it has no other effect.
+    # The lab adds its own connection timeouts unless ``conninfo`` is set, but it must not add timeouts that the
+    # user's file lacks. So default ``conninfo`` to keepalives=1, which is libpq's default and changes nothing else.
     draft.default(("repmgr", "conninfo"), "keepalives=1", "libpq's default")
     draft.expect_same(at, ("repmgr", "login"), [options.get(name) for name in ("user", "dbname", "password")])
     for name in sorted(options.keys() - {*settings.CONNECTION_MAXIMA, *_ADDRESSING}):

@@ -9,7 +9,9 @@ from outlast.sdk import ClusterSpec, Knob
 
 
 def _rule(spec: ClusterSpec) -> tuple[float, float]:
-    """Return two stall durations in seconds: below the first there is no failover, and above the second there is.
+    """Return two bounds, in seconds, on how long the primary can be unresponsive before a failover.
+
+    A stall shorter than the first bound causes no failover, and a stall longer than the second always does.
 
     To cause a failover, a stall must outlast a ping and every reconnection attempt, each of which waits for
     ``connect_timeout``.

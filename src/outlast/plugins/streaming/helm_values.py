@@ -1,4 +1,4 @@
-"""Imports values of Bitnami's ``postgresql`` chart, which runs a primary and read replicas without a manager.
+"""Imports Helm values for Bitnami's ``postgresql`` chart, which runs a primary and read replicas without failover.
 
 The keys that the chart used before version 11 are also read.
 
@@ -92,7 +92,7 @@ def _claim_other_managers(walk: Walk) -> None:
 
 
 def _take_nodes(walk: Walk, name: str) -> bool:
-    """Add the primary and its replicas to the draft. Return whether the values enable replication."""
+    """Add the primary and its replicas to the imported cluster. Return whether the Helm values enable replication."""
     architecture = walk.text("architecture")
     if architecture not in ("", "standalone", "replication"):
         raise walk.at("architecture").error(f"must be standalone or replication, got {shown(architecture)}")

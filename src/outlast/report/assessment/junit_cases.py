@@ -1,4 +1,8 @@
-"""An assessment as JUnit XML: a case for each finding, each other failure, each untested item and the verdict."""
+"""Writes an assessment as JUnit XML.
+
+There is a test case for each review item, each finding, each tested failure scenario without a finding, each item
+that was not tested, and the overall verdict.
+"""
 
 from __future__ import annotations
 
@@ -90,7 +94,7 @@ def _finding_case(entry: FindingEntry, assessment: Assessment) -> Element:
 
 
 def _failure_cases(assessment: Assessment) -> Iterator[Element]:
-    """Yield a test case for each tested failure that no confirmed finding covers."""
+    """Yield a test case for each tested failure scenario that is not already reported through a finding."""
     for row in recovery_rows(assessment):
         if row.findings:
             continue

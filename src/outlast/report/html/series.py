@@ -30,7 +30,7 @@ class OpTimes:
         end_s: The completion time, or the invocation time if the operation never completed.
         latency_s: The latency, or NaN if the operation never completed.
         lost: Whether the operation was acknowledged but is missing from the final read.
-        hidden: Whether the operation is omitted from the curves, or None if none is.
+        hidden: Whether the operation is left out of the charts. If this field is None, all operations are shown.
     """
 
     start_s: F64
@@ -54,9 +54,10 @@ def op_times(history: History) -> OpTimes:
 
 
 def _probes(history: History) -> Mask:
-    """Return the mask of probe operations, which Outlast sends to fixed nodes.
+    """Return the mask of probes: operations that Outlast sends to one fixed node, whether or not it is the primary.
 
-    The charts omit probes, because standbys always refuse them and a successful probe does not end an outage.
+    The charts omit probes, because they do not reflect what an application sees. A standby always refuses a probe's
+    write, and a probe can succeed while the application is still cut off.
     """
     ops = history.ops
     probes = np.zeros(len(ops), dtype=np.bool_)
@@ -80,8 +81,9 @@ def lost_writes(history: History) -> Mask:
 class Series:
     """Throughput and latency in consecutive buckets of ``width_s`` seconds, beginning at ``start_s``.
 
-    ``kept``, ``lost``, ``refused`` and ``unknown`` are operations per second. ``latency_ms`` has an array for
-    each of ``QUANTILES``, with NaN for a bucket that has no acknowledged operation.
+    Four arrays hold operations per second: ``kept`` (acknowledged and not lost), ``lost`` (acknowledged, then
+    lost), ``refused`` (failed) and ``unknown`` (no definite outcome). ``latency_ms`` has an array for each of
+    ``QUANTILES``, with NaN for a bucket that has no acknowledged operation.
     """
 
     start_s: float
@@ -102,7 +104,10 @@ def bucket_width_s(seconds: float, buckets_max: int) -> float:
 
 
 def series(times: OpTimes, start_s: float, end_s: float, width_s: float) -> Series:
-    """Aggregate the operations that ended in [start_s, end_s) into buckets. O(n log n), for one sort."""
+    """Aggregate operations into buckets by completion time. O(n log n), for one sort.
+
+    The buckets begin at ``start_s``. The last one has the full width, so it may extend beyond ``end_s``.
+    """
     count = max(1, int(np.ceil((end_s - start_s) / width_s)))
     inside = (times.end_s >= start_s) & (times.end_s < start_s + count * width_s)
     if times.hidden is not None:

@@ -24,9 +24,9 @@ _RECOVERY_S: Final = 180.0
 _POD_RESTART_S: Final = 120
 """A generous time for an operator to replace one pod."""
 _ONSET_S: Final = 5
-"""The seconds in which the clients notice a fault. The run then waits for them to recover, up to a limit."""
+"""The seconds allowed for the clients to notice a fault. The run then waits a limited time for them to recover."""
 _AFTERWARDS_S: Final = 15
-"""The seconds for which the workload continues after the clients have recovered, unless the cluster heals sooner."""
+"""The most seconds that the workload continues after the clients recover. It ends earlier if the cluster is healthy."""
 _OPERATOR_DOWN_S: Final = 20
 _PAUSE_DRILL: Final = "run `outlast drill primary-pause` on an attached cluster"
 _HUNG: Final = (
@@ -51,7 +51,7 @@ class FailureList:
 
     @classmethod
     def of_cloudnative(cls, spec: ClusterSpec) -> FailureList:
-        """Return the failure list for a cluster of the system ``cloudnative-pg``."""
+        """Return the failure list for a CloudNativePG cluster."""
         settings = ClusterSettings.of(spec)
         return cls(
             nodes=len(spec.nodes),
@@ -135,7 +135,10 @@ class FailureList:
         return replace(failure, extra_outage_s=self._shutdown_s)
 
     def _partition(self) -> FailureMode:
-        """Return a partition of the primary. The workload outlasts the failover, so clients can write to both sides."""
+        """Return the failure that cuts the primary off from everything but its clients.
+
+        The workload continues after the failover, so that clients can write to both the old and the new primary.
+        """
         title = "The primary's pod is cut off from everything but its clients"
         cut = step("net_partition", "primary", "after_failover")
         longest_s = self.failover_s + self.detection_s + _AFTERWARDS_S
@@ -171,7 +174,7 @@ class FailureList:
         return replace(failure, unavoidable=_NEEDS_OPERATOR)
 
     def _survived(self, name: str, title: str, fault: Step) -> FailureMode:
-        """Return a failure that the primary should survive."""
+        """Return a failure that should not cause a failover."""
         failure = self._failure(name, title, [fault], BRIEF_S + WATCH_S, leader_changes=0)
         return replace(failure, drill=replace(failure.drill, until="duration"), tolerated=True)
 

@@ -18,7 +18,7 @@ from outlast.systems.wait import wait_for
 
 _STOP_TIMEOUT_S: Final = 60.0
 _UNDO: Final[dict[str, janitor.Undo]] = {}
-"""The janitor's undo command for each Deployment that this process has scaled down."""
+"""For each Deployment that this process scaled down, the cleanup command that scales it up if Outlast dies."""
 
 
 class OperatorStop(KubernetesFault):

@@ -1,7 +1,8 @@
 """Percona's operator, a fork of Crunchy's with the same pod labels, Secrets and Services.
 
-It overwrites the PostgresCluster's annotations and ``spec.patroni`` with those of its own resource, so a switchover
-must be requested there. Source: ``PerconaPGCluster.ToCrunchy`` in the operator.
+The operator generates a Crunchy PostgresCluster from its own PerconaPGCluster resource, and overwrites the
+PostgresCluster's annotations and ``spec.patroni``. A switchover must therefore be requested in the
+PerconaPGCluster. Source: ``PerconaPGCluster.ToCrunchy`` in the operator.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ class Percona(Crunchy):
     resource_type = f"perconapgclusters.{GROUP}"
 
     def cluster_of(self, pod: Pod) -> str:
-        """Return the cluster of an instance that Percona's operator manages."""
+        """Return the name of a database pod's cluster, or "" if Percona's operator does not run it."""
         is_percona = pod.labels.get("app.kubernetes.io/managed-by") == "percona-postgresql-operator"
         return super().cluster_of(pod) if is_percona else ""
 
@@ -40,8 +41,9 @@ class PerconaManager(CrunchyManager):
     _done_path = "status.patroni.status.switchover"
 
     def _check_resource(self, resource: Mapping[str, Any]) -> None:
-        # The operator copies both trigger annotations to one key in random order, and each change of that key requests
-        # another switchover.
+        # Outlast requests a switchover with Crunchy's annotation. If Percona's own annotation is set too, the
+        # operator copies both to the same key, in random order. Each time that key's value changes, another
+        # switchover starts.
         if OWN_TRIGGER in dig(resource, "metadata.annotations", {}):
             raise ClusterError(
                 f"{self._resource} has the annotation {OWN_TRIGGER}, so a request could cause repeated switchovers",
@@ -49,7 +51,10 @@ class PerconaManager(CrunchyManager):
             )
 
     async def _is_done(self, trigger: str, leader: Pod) -> bool:
-        """Also accept a new primary as completion, because older versions omit Patroni's status from the resource."""
+        """Return whether the switchover has finished, according to the resource's status or the pods' roles.
+
+        The roles are needed because older operator versions omit Patroni's status from the resource.
+        """
         pods = (await self._pods()).values()
         has_moved = any(pod.role in PRIMARY_ROLES and pod.name != leader.name for pod in pods)
         return has_moved or await super()._is_done(trigger, leader)

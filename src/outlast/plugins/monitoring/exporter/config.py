@@ -1,4 +1,4 @@
-"""The exporter's configuration, stored as a JSON file on its host."""
+"""The configuration of a lab's Prometheus exporter, stored as a JSON file on the exporter's host."""
 
 from __future__ import annotations
 
@@ -31,15 +31,15 @@ class ExporterConfig:
     Attributes:
         nodes: The PostgreSQL servers.
         candidates: The nodes that may become the primary.
-        dcs: The members of etcd or raftlog.
+        dcs: The members of the consensus store (etcd or raftlog).
         monitor: The pg_auto_failover monitor, or None.
         balancer: Pgpool-II, or None.
         balancer_user: The user that connects to the balancer.
         user: The exporter's own read-only role.
         passfile: The libpq password file.
-        sync: The ``sync`` setting of the cluster spec.
+        sync: The cluster's synchronous replication mode, from its ``sync`` setting.
         sample_s: The interval between probes of each node.
-        former_names: Whether each metric is also exported as ``holdfast_…``.
+        former_names: Whether each metric is also exported under the project's former name, as ``holdfast_…``.
     """
 
     lab: str

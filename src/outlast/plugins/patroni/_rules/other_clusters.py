@@ -82,8 +82,9 @@ def _etcd_clusters(deployment: Deployment) -> list[frozenset[str]]:
 def check_one_etcd(deployment: Deployment) -> Iterator[Problem]:
     """Report a node that uses a different etcd cluster from most other nodes.
 
-    The etcd files must describe both clusters. The finding is uncertain if one cluster is listed by host name
-    and the other by IP address, because those may be the same hosts.
+    This is detected only if the reviewed files include the etcd configuration of both clusters. The finding is
+    uncertain if one cluster is listed by host name and the other by IP address, because those may be the same
+    hosts.
     """
     clusters = _etcd_clusters(deployment)
     used: dict[PatroniNode, frozenset[str]] = {}
@@ -132,9 +133,9 @@ def check_one_etcd(deployment: Deployment) -> Iterator[Problem]:
 def check_own_scope(deployment: Deployment) -> Iterator[Problem]:
     """Report a scope that another cluster uses in the same DCS.
 
-    The finding is certain only if the clusters belong to different environments and the DCS is given by IP
-    address. A host name may resolve differently in each environment, and two files of one environment may be
-    alternative versions.
+    The finding is certain only if two conditions hold. First, the files' paths name different environments, such as
+    staging and production; otherwise they may be two versions of one cluster's file. Second, the DCS is given by IP
+    address, because a host name may resolve differently in each environment.
     """
     for neighbour in deployment.neighbours:
         if not neighbour.shared_stores:

@@ -1,6 +1,7 @@
 """Checks the addresses, roles and pg_hba rules in a patroni.yml.
 
-The lab replaces these settings, which is harmless only if the user's values work.
+The lab replaces these settings with its own working values. A mistake in the user's values would therefore go
+unnoticed in a drill, so it is reported during the import.
 
 Source: Patroni documentation, "YAML Configuration Settings"; its postgresql/config.py and
 postgresql/rewind.py.
@@ -40,7 +41,8 @@ def check_wiring(walk: Walk, node: DraftNode, *, is_complete: bool) -> None:
     The lab replaces these settings with working values, so it would hide any mistake in them.
 
     Args:
-        is_complete: Whether the file is the node's whole configuration, with no container variables on top.
+        is_complete: Whether the file is the node's whole configuration. It is False if a container's environment
+            variables may add to it.
     """
     for section in _PORTS:
         _check_address(walk, section, is_complete=is_complete)

@@ -97,9 +97,10 @@ class Settings:
 
 
 class RenderedWalk(Walk):
-    """A ``Walk`` over the patroni.yml that an Ansible role would render.
+    """Imports the patroni.yml that an Ansible role would generate from the user's variables.
 
-    Locations refer to the Ansible variables from which the values come.
+    That file does not exist, so each value is reported with the file and line of the Ansible variable that it comes
+    from.
     """
 
     def __init__(self, values: Mapping[Path, Variable], draft: Draft, file: str) -> None:

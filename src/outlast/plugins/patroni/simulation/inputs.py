@@ -54,7 +54,7 @@ def node_config(spec: ClusterSpec, node: NodeSpec) -> PatroniConfig:
         "scope": own["scope"],
         "retry_timeout": config["retry_timeout"],
     }
-    # Scripts are not simulated; limits.warnings tells the user.
+    # The user's scripts are not simulated. The function ``limits.warnings`` reports that to the user.
     for script in ("callbacks", "pre_promote", "before_stop"):
         config["postgresql"].pop(script, None)
     config["restapi"] = {"connect_address": f"{node.address}:{settings.REST_PORT}"}

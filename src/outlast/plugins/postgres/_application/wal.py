@@ -17,7 +17,7 @@ Relation = tuple[int, int]
 Change = tuple[str, Relation]
 """A change to a relation's rows: the operation ("insert", "update" or "delete") and the relation."""
 MESSAGES: Final = -1
-"""A placeholder file number that represents a database's transactional logical messages as a relation."""
+"""A fake file number, so that a transactional logical decoding message can be recorded as a write to a table."""
 
 _PAGE: Final = struct.Struct("=HHIQI")
 _RECORD: Final = struct.Struct("=II8xBB6x")
@@ -84,9 +84,9 @@ class Decoder:
     """Decodes one server's WAL, and remembers what open transactions wrote.
 
     Args:
-        read: Returns the page at an LSN, which may be cut short.
-        prepared: Each PREPARE TRANSACTION by its transaction ID. The decoders of a cluster share it, because a
-            transaction may be committed on a later primary.
+        read: A function that returns the WAL page at an LSN. It may return less than a full page.
+        prepared: Each PREPARE TRANSACTION by its transaction ID. All decoders of a cluster share this dictionary,
+            because a transaction that is prepared on one primary may be committed on the next.
     """
 
     def __init__(self, read: Callable[[int], bytes], prepared: dict[int, Commit] | None = None) -> None:

@@ -1,1 +1,1 @@
-"""The failures of an assessment beyond the loss of one host. ``selection`` decides which of them a cluster gets."""
+"""An assessment's failure scenarios other than losing one host. ``selection`` picks those that suit a cluster."""

@@ -22,13 +22,17 @@ from outlast.systems.assessment import FailureMode
 from outlast.systems.registry import system
 
 ALLOWANCE_S: Final = 30.0
-"""How much longer than the cluster a program may take to recover if no RTO is set. It equals a JVM's DNS cache time."""
+"""The extra seconds that a client program may take to recover after the cluster has, if the user sets no RTO.
+
+The value is the time for which a JVM caches DNS results by default.
+"""
 _DOWN_S: Final = 3
 _COMMIT_WAIT_S: Final = 20
 _READ_ONLY_MIN_S: Final = 10.0
-"""The minimum time for which the endpoint keeps pointing to the read-only old primary.
+"""The minimum time for which the primary's host name still resolves to the old, now read-only, primary.
 
-A pool must reach that node even if it pauses between attempts, as HikariCP does for up to 5 s.
+It must be long enough for a connection pool to reach that node even if it pauses between attempts, as HikariCP does
+for up to 5 s.
 """
 _ADDED_PROXY: Final = "haproxy"
 """The proxy that is added to a cluster that has none. Unlike a pooler, HAProxy does not change how sessions behave."""
@@ -106,7 +110,8 @@ class ProgramCatalog:
         try:
             proxies = [service.name for service in services_of(with_route(self._spec, route), str(route))]
         except UnavailableError:
-            # The assessment hits the same error later, and lists the failure as not tested.
+            # The proxy cannot run here. Ignore that for now: the assessment gets the same error when it prepares
+            # this failure, and lists the failure as not tested.
             proxies = []
         kill = step("process_kill", ",".join(proxies) or str(route), _DOWN_S, process="server")
         title = f"A proxy in front of the database ({route}) restarts"

@@ -1,4 +1,4 @@
-"""Failures made of two consecutive losses. They are judged on data loss, split brain and recovery afterwards."""
+"""Failure scenarios in which hosts go down in two stages. They are checked for data loss, split brain and recovery."""
 
 from __future__ import annotations
 
@@ -11,11 +11,12 @@ from outlast.plugins.postgres._failures.steps import START_S, WATCH_S, Step, ste
 from outlast.systems.assessment import FailureMode
 
 _DARK_S: Final = 3
-"""How many seconds after a power failure the stale node boots."""
+"""The seconds from the power failure until the node that was shut down earlier, and so has old data, starts again."""
 _BOOT_S: Final = 10
 """The extra downtime allowed for a node to boot and recover.
 
-It applies to managers without a lease, whose own timeouts may be shorter than a boot.
+It applies to cluster managers other than Patroni. They have no leader lock that must expire, so the downtime that
+their timeouts allow may be shorter than a boot.
 """
 
 
@@ -49,7 +50,8 @@ def stale_node_boots_first(catalog: ClusterCatalog, name: str, title: str) -> Fa
 
     That node was shut down and replaced before the power failure, so it is on an older timeline.
     """
-    # Without a lease to release, a primary that is shut down is replaced no sooner than one that fails.
+    # Patroni releases its leader lock on a clean shutdown, so a standby takes over at once. Other managers
+    # (``loop_s`` is 0) need the full failover time, as after a crash.
     away_s = _moved_on_s(catalog) + (0 if catalog.loop_s else catalog.failover_s)
     dark_at_s = START_S + away_s
     current = ",".join(node.name for node in catalog.standbys)
@@ -63,5 +65,8 @@ def stale_node_boots_first(catalog: ClusterCatalog, name: str, title: str) -> Fa
 
 
 def _moved_on_s(catalog: ClusterCatalog) -> float:
-    """Return how long after a node's clean shutdown the others need to commit without it and report their positions."""
+    """Return the seconds to wait after a node's clean shutdown.
+
+    In that time, the other nodes must commit writes without that node and report their new WAL positions.
+    """
     return 2 * catalog.loop_s + WATCH_S

@@ -1,4 +1,7 @@
-"""Rules that compare the hosts that share a virtual address. A mistake on one host shows only when it takes over."""
+"""Review rules that compare the proxy configurations of hosts that share a virtual IP address.
+
+A mistake on one of these hosts goes unnoticed until that host takes over the address.
+"""
 
 from __future__ import annotations
 
@@ -52,7 +55,11 @@ def _haproxy_routes(haproxy: HaproxyConfig, address: str) -> Iterator[EntryRoute
 
 
 def _routes_of(host: str, address: str, deployment: Deployment) -> Iterator[EntryRoute]:
-    """Yield a host's known routes at ``address``. HAProxy ports that the host's PgBouncer connects to are omitted."""
+    """Yield where each of a host's ports at ``address`` sends clients, as far as the files show.
+
+    HAProxy ports that the host's own PgBouncer connects to are omitted, because clients enter through PgBouncer's
+    port.
+    """
     proxies = [haproxy for haproxy in deployment.haproxy if haproxy.service.host.name == host]
     inner_ports = set()
     for pooler in (pooler for pooler in deployment.pgbouncer if pooler.host_name == host):
@@ -85,9 +92,10 @@ def _routes_of(host: str, address: str, deployment: Deployment) -> Iterator[Entr
     compares_files=True,
 )
 def check_entry_routes(deployment: Deployment) -> Iterator[Problem]:
-    """Report a port that leads to a standby on one host of a virtual address, but to the primary on another.
+    """Report a port that leads to a standby on one host, but to the primary on another with the same virtual IP.
 
-    The finding is certain only if the files are grouped by host, because otherwise each file's host is inferred.
+    The finding is certain only if the user supplied one directory of files for each host. Otherwise Outlast has had
+    to guess which host each file belongs to.
     """
     for instance, peers in deployment.vrrp_peers.items():
         host = instance.keepalived.host_name
@@ -127,9 +135,10 @@ def check_entry_routes(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_entry_poolers(deployment: Deployment) -> Iterator[Problem]:
-    """Report a host of a virtual address that has no PgBouncer on a port where all the other hosts have one.
+    """Report a host that lacks PgBouncer on a port where all other hosts with the same virtual IP run it.
 
-    The files must be grouped by host, because only then do they show that a program is absent.
+    The rule applies only if the user supplied one directory of files for each host. Only then does a missing file
+    show that a host does not run PgBouncer.
     """
     if not deployment.stack.is_by_host:
         return
@@ -168,8 +177,8 @@ def _pooled_write_ports(host: str, address: str, deployment: Deployment) -> set[
 def check_auth_users(deployment: Deployment) -> Iterator[Problem]:
     """Report a PgBouncer whose auth file lacks ``auth_user``, or has a different password for it than most others.
 
-    Only secrets of the same form are compared, and SCRAM secrets are not: two SCRAM secrets, or a hash and a plain
-    password, may stand for the same password.
+    A plain password is compared only with a plain password, and an MD5 hash only with an MD5 hash. SCRAM secrets
+    are never compared, because different salts give different secrets for the same password.
     """
     for pooler in deployment.pgbouncer:
         for database in pooler.databases.values():

@@ -50,7 +50,8 @@ def check_names(deployment: Deployment) -> Iterator[Problem]:
             if at.kind != "postgresql" or not name.isidentifier() or name in _FORMER_NAMES:
                 continue
             if name not in known:
-                # Only a close misspelling is certain. Other names may come from a newer version or a vendor's build.
+                # Only a near match of a known name is certainly a mistake. Any other unknown name may come from a
+                # newer version or a vendor's build.
                 right = closest(name, known)
                 is_near = bool(right) and abs(len(right) - len(name)) < 3
                 may_be_older = name in _GONE_BEFORE_TABLE and (server.version or 0) < 10
@@ -58,7 +59,8 @@ def check_names(deployment: Deployment) -> Iterator[Problem]:
                 words = {"version": "", "right": right or "a known one"}
                 yield Problem(at, words, at.renamed(right) if is_typo else None, is_typo)
             elif not any(form.applies_to(server.version) for form in known[name]):
-                # The table is not exact about when a parameter was added, but a removal is certain.
+                # Outlast's parameter table is not exact about the version that added a parameter. The finding is
+                # therefore certain only if the parameter was removed.
                 is_removed = any(form.since <= (server.version or 0) for form in known[name])
                 words = {"version": f" {server.version}", "right": "its equivalent in this version"}
                 yield Problem(at, words, is_certain=is_removed and all(form.until for form in known[name]))
@@ -111,8 +113,9 @@ def check_listen_addresses(deployment: Deployment) -> Iterator[Problem]:
         server = ServerParameters.of(node)
         at, listening = server["listen_addresses"], server.string("listen_addresses")
         if not server.has_patroni and deployment.addresses.excludes(listening or "localhost", node.host):
-            # The finding is certain only for an explicit loopback value. The command line may supply a missing value,
-            # and NAT may explain another address.
+            # The finding is certain only if the file explicitly sets a loopback address. If the file has no value,
+            # the command line may supply one. If it has some other address, NAT may forward the manager's
+            # connections to it.
             is_certain = bool(at) and deployment.addresses.machine(listening or "localhost") == "localhost"
             # The fix is "*" and not the host's address, because cloned standbys copy this file.
             yield Problem(at, {"host": node.host}, at.set_to("*"), is_certain)
@@ -153,7 +156,7 @@ def check_port(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_connections(deployment: Deployment) -> Iterator[Problem]:
-    """Report a very low ``max_connections``. Superusers and monitoring need several connections besides the clients."""
+    """Report a ``max_connections`` below 20, which leaves little room for superusers and monitoring tools."""
     for server in deployment.parameter_sets:
         count = server.number("max_connections")
         if count is not None and count < 20:

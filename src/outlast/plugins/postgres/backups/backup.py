@@ -1,8 +1,8 @@
 """Runs pgBackRest for a lab's servers: WAL archiving, backups and restores.
 
-Each lab has one repository. It is in the lab's directory, so it is not on any node's disk. Archiving is
-configured through the spec's PostgreSQL parameters, so it works under every cluster manager without code for
-each one. A restore creates a separate server on its own host, which does not archive.
+Each lab has one repository. It is in the lab's directory, so it is not on any node's disk. Archiving is configured
+with ordinary PostgreSQL parameters, so it needs no code that is specific to a cluster manager. A restore creates a
+separate server on its own host, which does not archive.
 Source: pgBackRest's configuration and command references.
 """
 
@@ -104,8 +104,9 @@ class RecoveryTarget:
 def with_archive(spec: ClusterSpec, folder: Path) -> ClusterSpec:
     """Return the spec with the parameters that archive WAL to the repository of the lab in ``folder``.
 
-    The user's own parameters take precedence. If the spec has no version, it gets the newest installed one that
-    pgBackRest supports. Without ``backup=on``, the spec is returned unchanged.
+    The user's own parameters take precedence. If the spec names neither a PostgreSQL version nor a build of its
+    own, it gets the newest installed version that pgBackRest supports. Without ``backup=on``, the spec is returned
+    unchanged.
 
     Raises:
         UnavailableError: Backups are not possible for this system or on this machine.
@@ -279,7 +280,10 @@ def _words(lab: Lab) -> list[str]:
 
 
 def _socket(server: PostgresServer) -> list[str]:
-    """Return the option for a server's socket directory. Managers differ, so it is read from postmaster.pid."""
+    """Return the pgBackRest option that names a server's Unix socket directory.
+
+    The directory depends on the cluster manager, so it is read from postmaster.pid.
+    """
     try:
         place = (server.data / "postmaster.pid").read_text().splitlines()[4]
     except (OSError, IndexError) as error:

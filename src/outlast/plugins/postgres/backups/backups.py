@@ -47,7 +47,10 @@ _SWITCH: Final = """
 SELECT lsn::text, pg_walfile_name(lsn) FROM (SELECT pg_switch_wal() AS lsn) AS switched
 """
 _COMMIT: Final = "SELECT pg_logical_emit_message(true, 'outlast', 'archived up to here')"
-"""SQL that writes a commit record. Recovery to a target time succeeds only if it finds a commit after that time."""
+"""SQL that writes a commit record, which is run before a restore.
+
+Recovery to a target time succeeds only if the WAL has a commit after that time, which an idle cluster would lack.
+"""
 
 _LATE: Final = "SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name = %s"
 _ARCHIVER: Final = """
@@ -292,7 +295,8 @@ async def _new_host(cluster: Cluster, name: str | None) -> Host:
     except ValidationError as error:
         raise ConfigError(error.errors()[0]["msg"].removeprefix("Value error, "), key=wanted[:80]) from error
     host = await lab.add_host(wanted, address)
-    # The mark lets remove-node recognize the host even if this process dies.
+    # Write the marker file now, so that ``outlast remove-node`` recognises this as a restored server's host even if
+    # this process dies during the restore.
     await host.put(RESTORED_MARK, b"{}")
     await host.put(PASSFILE, cluster.credentials.passfile.read_bytes())
     return host

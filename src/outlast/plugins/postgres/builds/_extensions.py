@@ -44,7 +44,7 @@ _DEBIAN_PACKAGES: Final = {
 
 
 def are_fetchable(names: Sequence[str], major: int) -> bool:
-    """Return whether the fetched build of a major version has all these extensions."""
+    """Return whether the build that ``outlast install postgresql`` downloads for ``major`` has all these extensions."""
     return all(name in _FETCHED or major in _FETCHED_IN.get(name, ()) for name in names)
 
 
@@ -59,8 +59,9 @@ def require_extensions(spec: ClusterSpec, places: Mapping[str, str], supplied: C
 
     Args:
         spec: The cluster.
-        places: Maps an extension to the file and line of its ``CREATE EXTENSION``, if a data file creates it.
-        supplied: Extensions that the hosts get from the user's own files.
+        places: For each extension that one of the user's SQL files creates, the file and line of the ``CREATE
+            EXTENSION``. The error message starts with this location.
+        supplied: Extensions that are not checked, because the user's deployment files install them on the hosts.
     """
     wanted = [name for name in EXTENSIONS.of(spec) if name not in supplied]
     if wanted and (build := _build(spec)) and (lacking := build._lacking(wanted)):

@@ -1,4 +1,4 @@
-"""Provides the PostgreSQL that a cluster needs before its lab is made, fetching it if the user agrees."""
+"""Downloads the PostgreSQL build that a cluster needs before its lab starts, if it is missing and the user agrees."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from outlast.systems.base import Progress
 async def provide_postgres(spec: ClusterSpec, progress: Progress) -> ClusterSpec:
     """Fetch the cluster's PostgreSQL if this machine lacks it, and return the spec to start.
 
-    Problems that a download would not solve are left to the system's own checks.
+    Problems that a download would not solve are not reported here. The cluster's plugin checks for them later.
 
     Raises:
         UnavailableError: A download is needed and was not allowed, or failed.
@@ -38,9 +38,8 @@ async def provide_postgres(spec: ClusterSpec, progress: Progress) -> ClusterSpec
             )
         await fetch(version, progress)
     if spec.version is None and not spec.backup and (install := postgres_of(spec)).source == FETCHED:
-        return replace(
-            spec, version=install.major
-        )  # a later download must not change a running lab's version
+        # Pin the version, so that a later download cannot change which PostgreSQL a running lab uses.
+        return replace(spec, version=install.major)
     return spec
 
 

@@ -5,7 +5,8 @@
 A program gets its connection settings from the environment: PGHOST, PGPORT, PGDATABASE, PGUSER, PGPASSFILE,
 PGTARGETSESSIONATTRS and PGCONNECT_TIMEOUT for libpq, and DATABASE_URL for other drivers. It reports operations in
 the ``line_protocol``, or in a format that its workload parses. The program is stopped with SIGTERM. Its exit is
-also recorded as an operation, except in the driver kit.
+also recorded as an operation, except in the ``drivers`` workload, which runs Outlast's sample application on many
+PostgreSQL drivers.
 """
 
 from __future__ import annotations
@@ -45,7 +46,8 @@ LINE_MAX: Final = 65536
 CLIENTS: Final = OPEN_MAX + 2
 """The number of logical client numbers ("processes" in a history) that one program occupies.
 
-There is one for each attempt in flight, one for other output lines, and one for the program's start and exit.
+The program may report up to ``OPEN_MAX`` concurrent operations, and each needs a number. One more is for operations
+parsed from its other output lines, and one is for its start and exit.
 """
 _PLACES: Final = {
     option.keyword.decode(): option.envvar.decode() for option in pq.Conninfo.get_defaults() if option.envvar
@@ -105,13 +107,13 @@ class ProgramWorker:
         self._label = ""
         """The name of this program if it runs alongside the main program. It is empty for the main program."""
         self._sessions: list[int] = []
-        """The session ID of each start of the program."""
+        """The Unix session ID of each process that was started for the program, oldest first."""
         self._count = 0
         self._since_ns = now_ns()
 
     @property
     def has_written(self) -> bool:
-        """Whether one of the program's attempts was acknowledged."""
+        """Whether the program has reported at least one operation as successful."""
         return self._attempts.acked > 0
 
     def stop(self) -> None:
@@ -160,7 +162,8 @@ class ProgramWorker:
         except OSError as error:
             return 127, self._heard(f"cannot run {error.filename or self._config.argv[0]}: {error.strerror}")
         self._sessions.append(process.pid)
-        # The driver kit records no start, because its load begins only when every program has placed an order.
+        # The ``drivers`` workload does not record program starts. A start would count as a successful operation,
+        # but that workload must not count as running until every program has committed a write.
         if not self._in_kit:
             self._note(self._LIFE_CLIENT, STARTED, Outcome.OK, "")
         assert process.stdout is not None
@@ -204,7 +207,10 @@ class ProgramWorker:
         return asked_ns
 
     def _heard(self, line: str) -> str:
-        """Record the operation that a line reports, and log the line unless it is routine output of the driver kit."""
+        """Record the operation that a line of output reports, log the line, and return it.
+
+        In the ``drivers`` workload, the routine ``invoke`` and ``ok`` lines are not logged.
+        """
         recorded = self._attempts.record(line.strip())
         if not (recorded and self._in_kit and line.startswith(("invoke", "ok"))):
             self._log(line)
@@ -237,7 +243,7 @@ def main(arguments: list[str]) -> int:
     """Run the program of each config file, in parallel.
 
     All programs are stopped on SIGTERM or SIGINT, when a worker raises an exception, or when a program exits
-    without an acknowledged attempt.
+    without having reported a successful operation.
     """
     workers = [ProgramWorker(WorkerConfig.read(Path(path))) for path in arguments]
 

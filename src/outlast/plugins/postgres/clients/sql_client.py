@@ -83,17 +83,19 @@ class SqlClient:
     """A client with at most one connection and at most one operation in flight.
 
     Attributes:
-        index: The client's number in the recorder.
+        index: The client's number within its worker process, under which its operations are recorded.
         deadline_ns: When WAITING or PAUSED ends, or when CONNECTING, PREPARING or BUSY times out.
-        failures: The number of failed operations and rounds of connection attempts since the last success.
+        failures: The number of backoffs since the last success. The client backs off after a failed operation, and
+            after it has tried every host.
         rows: The result of the current operation, if it has arrived.
         error: The error of the current operation, if there is one.
-        committed_locally: Whether the server warned that the current operation's commit is only local.
+        committed_locally: Whether the server warned that the current operation committed locally but might not have
+            been replicated.
         last_error: Why the client last lost its connection or failed to connect.
         refused: Whether the client is backing off after it failed to connect to every host.
-        down_ns: When the client would have been ready to send if it had not lost its connection, or 0 if no such
-            wait is pending. An operation that had to wait for a connection has its latency measured from then at
-            the earliest.
+        down_ns: When the client began to wait for a new connection after losing one, or 0 if it is not waiting. If
+            it was pausing anyway, this is the end of the pause. The latency of its next operation is measured from
+            no earlier than this time.
     """
 
     __slots__ = (

@@ -138,7 +138,11 @@ class _Rows:
         self._table = table
 
     def hashed(self, purpose: str, numbers: U64 | None = None) -> U64:
-        """Return a 64-bit hash of the seed, the purpose and the row number, for each row or each of ``numbers``."""
+        """Return a 64-bit hash for each row, or for each row number in ``numbers`` if that is given.
+
+        The hash covers the seed, the row number and ``purpose``, a label that makes each column's values
+        independent.
+        """
         state = np.uint64(int.from_bytes(blake2b(f"{self._seed}/{purpose}".encode(), digest_size=8).digest()))
         rows = self.numbers if numbers is None else numbers
         return _mixed(_mixed(rows + state) + np.uint64(0x9E3779B97F4A7C15))
@@ -169,7 +173,7 @@ class _Rows:
         return [f"{a:016x}{b:016x}" for a, b in zip(high.tolist(), low.tolist(), strict=True)]
 
     def references(self, kind: str, table: str) -> list[str]:
-        """Return for each row the key of some row of another table."""
+        """Return a foreign key for each row: the key of a pseudo-random row of ``table``."""
         return self.keys(kind, self.below(f"which {kind}", self.counts[table]))
 
     def phone(self, purpose: str) -> list[str]:

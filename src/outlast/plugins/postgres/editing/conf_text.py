@@ -19,7 +19,9 @@ def with_assignments(
 ) -> Texts:
     """Return the files' texts with ``values`` set.
 
-    If an included file sets a value, every file that sets it is edited. Otherwise each of ``sources`` is edited.
+    ``sources`` are the main files, and ``origins`` lists where each setting is currently assigned. If an included
+    file assigns a setting, the setting is changed in every file that assigns it. Otherwise it is set in each main
+    file.
     """
     texts = {source.file: source.text for source in sources}
     for name, value in values.items():

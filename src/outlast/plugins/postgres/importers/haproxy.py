@@ -1,4 +1,4 @@
-"""haproxy.cfg: the nodes behind its PostgreSQL backends, their manager, the health checks and the timeouts.
+"""Imports haproxy.cfg: the PostgreSQL nodes in its backends, their cluster manager, health checks and timeouts.
 
 Source: HAProxy configuration manual, "Proxies", "server and default-server options".
 """
@@ -71,7 +71,10 @@ _LEFT_OUT: Final[Mapping[str, str]] = {
 }
 _DCS_PORTS: Final = (2181, 2379, 8500)
 _LAST_WINS: Final = {"mode": 1, "retries": 1, "maxconn": 1, "timeout": 2, "option": 2}
-"""For each keyword whose last line overrides earlier ones, the number of leading words that identify the setting."""
+"""The keywords for which a later line overrides an earlier line that has the same setting.
+
+Each value is the number of leading words that name the setting, such as 2 for ``timeout client``.
+"""
 _NOT_NODES: Final = {
     "other": "the servers in this backend are not PostgreSQL servers",
     "pooler": "the servers in this backend are poolers or proxies, so they are not imported as nodes",
@@ -99,7 +102,8 @@ class HaproxyImporter:
     def read_together(self, sources: Sequence[Source], draft: Draft) -> None:
         """Import each file that has a database backend.
 
-        Files without such a backend are combined with each of them, as HAProxy does with several ``-f`` options.
+        The other files, such as one with only a ``defaults`` section, are read together with each database file.
+        HAProxy combines files in the same way if it gets several ``-f`` options.
         """
         alone = {source: read_sections(source) for source in sources}
         mains = [
@@ -208,7 +212,8 @@ def _cluster(draft: Draft, backends: Sequence[Section]) -> list[Section]:
         groups = [group for group in groups if group not in joined]
         groups.append([*(other for group in joined for other in group), backend])
     writable = [group for group in groups if any(backend.role == WRITE for backend in group)]
-    # One cluster: a read backend with a fixed list of standbys may share no server with the write backend.
+    # Fewer than two groups take writes, so treat all backends as one cluster. A read backend that lists only
+    # standbys can form a group of its own, because it shares no server with the write backend.
     if len(writable) < 2:
         return list(backends)
     named = {next(backend.name for backend in group if backend.role == WRITE): group for group in writable}
@@ -319,7 +324,11 @@ def _listed(backend: Section, server: Server) -> ListedServer:
 
 
 def _claim(draft: Draft, backends: Sequence[Section]) -> None:
-    """Infer the manager from the health checks. Checks that do not ask Patroni are weak evidence of no manager."""
+    """Infer the cluster manager from the health checks.
+
+    A check that queries Patroni's REST API suggests Patroni. Without such a check or any other evidence, assume
+    plain streaming replication.
+    """
     for backend in backends:
         if backend.asks_patroni and backend.check is not None:
             is_only_evidence = not draft.claims
@@ -388,7 +397,10 @@ def _take_port(draft: Draft, backend: Section, frontends: Sequence[Section]) -> 
 
 
 def _bound(draft: Draft, line: Line, purpose: str) -> None:
-    """Record the purpose of a bound port, because other files such as docker-compose.yml refer to it only by number."""
+    """Record whether a ``bind`` line's port serves writes, reads or statistics.
+
+    Other files, such as docker-compose.yml, refer to the port only by its number.
+    """
     if len(line.words) > 1 and (port := host_and_port(line.words[1])[1]) is not None:
         draft.binds[port] = purpose
 
@@ -398,7 +410,7 @@ def _number(text: str) -> JsonValue:
 
 
 def _settings(backend: Section, frontends: Sequence[Section]) -> Iterator[Setting]:
-    """Yield the settings that apply to a backend, its frontend and its servers, under their cluster file names."""
+    """Yield the settings of a backend, its frontend and its servers, named as in Outlast's cluster file."""
     for name in ("connect", "check", "queue", "client", "server"):
         holder = frontends[0] if name == "client" and frontends else backend
         tunnel = backend.last("timeout", "tunnel") if name in ("client", "server") else None

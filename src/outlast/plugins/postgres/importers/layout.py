@@ -1,4 +1,4 @@
-"""Completes a draft's members and network, and turns it into a cluster document."""
+"""The last step of an import: completes the imported cluster's hosts and network, and builds its cluster file."""
 
 from __future__ import annotations
 
@@ -105,13 +105,16 @@ def _add_nodes(draft: DraftState, wanted: int | None, fallback: At) -> None:
 
 
 def _owners(kind: str, name: str) -> list[str]:
-    """Return the systems of the plugin that provides a service or a section. The list is empty if it is generic."""
+    """Return the systems (such as ``repmgr``) that a kind of service or a settings section belongs to.
+
+    These are the systems of the plugin that provides it. An empty list means that any system can use it.
+    """
     owner = Registry(kind).plugin_of(name)
     return list(owner.plugin.systems) if owner else []
 
 
 def _drop_foreign_services(draft: DraftState) -> None:
-    """Leave out the services that only another system runs."""
+    """Leave out the services that belong to a different cluster manager from the one that the lab runs."""
     for name, (kind, at) in list(draft.services.items()):
         owners = _owners("services", kind)
         if owners and draft.system not in owners:
@@ -140,7 +143,7 @@ def _drop_foreign_sections(draft: DraftState) -> None:
 
 
 def _drop_foreign_tags(draft: DraftState) -> None:
-    """Leave out the node tags of a manager that ``--system`` replaces."""
+    """Remove the nodes' tags if ``--system`` selects a different cluster manager from the one in the user's files."""
     if not draft.replaced_system:
         return
     for node in draft.nodes:
@@ -165,7 +168,7 @@ def _add_own_proxy(draft: DraftState, at: At) -> None:
 
 
 def _add_haproxy(draft: DraftState) -> None:
-    """Put an HAProxy behind a PgBouncer that has no load balancer to connect to."""
+    """Add an HAProxy between PgBouncer and the nodes if PgBouncer has no other way to find the primary."""
     kinds = dict(draft.services.values())
     if "pgbouncer" in kinds and not {"haproxy", *traits_of(draft.system).routes} & set(kinds):
         at = kinds["pgbouncer"]

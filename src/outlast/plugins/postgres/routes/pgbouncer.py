@@ -54,7 +54,7 @@ _REFUSED: Final = re.compile(r"unknown parameter: pgbouncer/(\S+)|invalid value 
 
 
 class PgbouncerRoute:
-    """The route through PgBouncer. Reads use a separate database name, which has the suffix ``_read``."""
+    """How clients connect through PgBouncer. Reads use a separate database name, with the suffix ``_read``."""
 
     kind = "pgbouncer"
     services: tuple[str, ...] = ("haproxy", "pgbouncer")
@@ -65,7 +65,7 @@ class PgbouncerRoute:
         return HaproxyRoute().delay(spec)
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
-        """Return the route to each role. Both use the same port."""
+        """Return the connection details for the primary and for the standbys. Both use the same PgBouncer port."""
         services = services_of(spec, self.kind)
         if not services or not services_of(spec, "haproxy"):
             return ()
@@ -95,7 +95,7 @@ class PgbouncerService(Service):
         return next((f"pgbouncer.{name}: {reason}" for name, reason in refusals(own).items()), None)
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Require PgBouncer to be installed, and an HAProxy to find the primary."""
+        """Return why PgBouncer cannot run, or None. It must be installed, and needs HAProxy to find the primary."""
         if not services_of(spec, "haproxy"):
             return (
                 "PgBouncer connects through HAProxy, but the cluster has none; add {name: haproxy, kind: haproxy} "
@@ -114,7 +114,8 @@ class PgbouncerService(Service):
             argv = [program("pgbouncer", host.image), str(config)]
             await host.spawn(Program(PROCESS, argv, self.logs["pgbouncer"], uid=POSTGRES_UID))
 
-        # Only try to connect: the port is not published yet, so a query is not possible.
+        # Test only the TCP connection. A query would need the port to be forwarded out of the lab, which has not
+        # happened yet.
         async def deaf() -> str:
             try:
                 (await cluster.lab.dial(service.address, CLIENT_PORT, LOOK_TIMEOUT_S)).close()

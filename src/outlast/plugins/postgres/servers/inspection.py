@@ -84,7 +84,8 @@ class SeenStandby:
 
     Attributes:
         slot: The replication slot that the standby uses, or None.
-        kind: The type of replication client. See ``wal_consumers``.
+        kind: The type of replication client: ``standby``, ``hidden`` if this user may not see its details, or a key
+            of ``wal_consumers.CONSUMERS``, such as ``logical``.
     """
 
     name: str

@@ -1,4 +1,4 @@
-"""Probes for a cluster of PostgreSQL servers. The observer, the health check and the clock faults use them."""
+"""Queries that sample the roles, replication and clocks of PostgreSQL servers, for runs, health checks and faults."""
 
 from __future__ import annotations
 
@@ -65,8 +65,8 @@ class ProbedServers(ABC):
     _prepares_probes = False
     """Whether probes use prepared statements.
 
-    Preparing helps because planning a probe costs more than running it, but a pooler may not support prepared
-    statements.
+    Preparing saves time, because these small status queries cost more to plan than to run, but a pooler may not
+    support prepared statements.
     """
 
     @abstractmethod
@@ -84,7 +84,7 @@ class ProbedServers(ABC):
             await connection.close()
 
     async def _probe(self, node: str, ask: Callable[[Connection], Awaitable[T]]) -> T:
-        """Run ``ask`` on a connection that ``keeping_probes`` has cached, or else on a new connection.
+        """Call ``ask`` with a connection to a node. Inside a ``keeping_probes`` block, the connection is reused.
 
         Raises the same errors as ``_query``.
         """
@@ -124,9 +124,9 @@ class ProbedServers(ABC):
         if view.primary is None:
             return "no primary"
         spec = cast("Cluster", self).spec
-        # Force a flush only in a lab that allows clock faults, which can stall the WAL writer. If clients may
-        # commit asynchronously, their unflushed commits are real lag, which the probe must not hide by flushing
-        # them.
+        # A clock fault can stall the WAL writer, so that the test record would not be sent to the standbys. In a
+        # lab that allows clock faults, therefore force a WAL flush. Do not do so if clients may commit
+        # asynchronously: their unflushed commits are real lag, which the flush would hide.
         flushes = spec.clocks and not commits_async(spec) and not isinstance(self, ConfinesLoad)
         write = partial(fetch_within, query=FLUSHED_WRITE if flushes else WRITE, timeout_s=LOOK_TIMEOUT_S)
         try:
@@ -205,8 +205,8 @@ async def _text(connection: Connection, query: str) -> str:
 def _should_follow(node: NodeView) -> bool:
     """Return whether a node should receive new WAL promptly.
 
-    Nodes in maintenance or in archive recovery are exempt. The cluster view already reports a node that has
-    unexpectedly stopped streaming.
+    Nodes in maintenance or in archive recovery are exempt. If such a node should be streaming, the cluster's status
+    (``ClusterView``) already reports it as a problem.
     """
     return node.role in _SERVING and node.state not in _NOT_STREAMED
 

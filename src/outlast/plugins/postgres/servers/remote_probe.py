@@ -1,4 +1,4 @@
-"""Parses a connection string into external PostgreSQL servers, and probes each server."""
+"""Splits a connection string into its PostgreSQL servers, which Outlast does not run, and reads each one's state."""
 
 from __future__ import annotations
 

@@ -40,12 +40,13 @@ class Upgradable(Protocol):
 
         Args:
             install: The PostgreSQL installation that the subscriber runs.
-            commit: Records that installation in ``spec``. It is called once the subscriber has caught up.
+            commit: A function that records ``install`` in the cluster's ``spec``. It is called once the subscriber
+                has caught up.
         """
         ...
 
     async def resume_upgrade(self, primary: str) -> None:
-        """Start all nodes with the binaries in ``spec``, and clone those whose data does not match.
+        """Start all nodes with the binaries in ``spec``, and re-clone nodes whose data does not match them.
 
         It is safe to repeat this call.
 

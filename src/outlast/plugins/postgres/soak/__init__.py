@@ -2,6 +2,6 @@
 
     plan ─▶ runner (writer, failovers, validations, readers) ─▶ conclude ─▶ verdict
 
-``plan`` schedules the events, ``rotation`` moves the primary, ``validation`` compares the nodes under load,
-``log_files`` writes the progress logs, and ``figures`` computes the results.
+``plan`` schedules the events, ``rotation`` performs the switchovers and failovers, ``validation`` compares the
+nodes under load, ``log_files`` writes the progress logs, and ``figures`` computes the results.
 """

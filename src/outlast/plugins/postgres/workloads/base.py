@@ -34,23 +34,27 @@ class SqlWorkload(Workload):
     """
 
     setup: ClassVar[tuple[str, ...]] = ()
-    """Statements that run in order on the primary before the load. They remove the data of an earlier run."""
+    """Statements that run in order on the primary before the clients start. They must remove earlier runs' data."""
     statement: ClassVar[str] = ""
     """The SQL of each operation, or "" if the operations are multi-statement transactions.
 
-    The statement's first two result columns are ``SERVED_BY``, or ``READ_BY`` for a read.
+    The statement's first two result columns must identify the WAL position, timeline and node that served it. Use
+    the SQL fragment ``SERVED_BY`` for a write, and ``READ_BY`` for a read.
     """
     tables: ClassVar[tuple[str, ...]] = ()
     """The tables that replicas must agree on."""
     values_sql: ClassVar[str] = ""
-    """The query for the final read, or "" if there is none. It returns one sorted bigint column without nulls."""
+    """The query that reads the written values back at the end of a run, or "" if they are not read back.
+
+    It returns one sorted bigint column without nulls.
+    """
     names_timelines: ClassVar[bool] = True
     _uses_libpq = True
     _worker_imports: ClassVar[tuple[str, ...]] = (__name__, "outlast.plugins.postgres.clients.sql_worker")
 
     @property
     def is_read_back(self) -> bool:
-        """Whether the final read lists the values that the workload wrote, so that ``acked_lost`` can be checked."""
+        """Whether the written values are read back at the end of a run, so that lost writes can be counted."""
         return bool(self.values_sql)
 
     def timeout_refusal(self, name: str, seconds: float | None) -> str:
@@ -77,7 +81,7 @@ class SqlWorkload(Workload):
         self.check_cluster(spec, params)
 
     def check_access(self, cluster: Cluster, route: str) -> None:
-        """Raise UnavailableError if the cluster lacks PostgreSQL servers or the route."""
+        """Raise UnavailableError if the cluster has no PostgreSQL servers, or clients cannot connect by ``route``."""
         from outlast.plugins.postgres.clients.sql_load import check_access
 
         check_access(self, cluster, route)
@@ -91,7 +95,7 @@ class SqlWorkload(Workload):
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
-        """Return the configurations of the primary's clients, the read-only clients and the pinned clients."""
+        """Return worker configurations for the primary's clients, read-only clients and clients tied to one node."""
         from outlast.plugins.postgres.clients.sql_load import sql_configs
 
         return await sql_configs(self, context, spec, base)
@@ -99,7 +103,11 @@ class SqlWorkload(Workload):
     async def _with_connection_probe(
         self, context: LoadContext, spec: WorkloadSpec, writers: Sequence[WorkerConfig]
     ) -> WorkerConfig:
-        """Create the connection probe's table, and return the first writer with the probe's settings."""
+        """Return the first writer's configuration, changed so that its worker also tests new connections.
+
+        The test opens a connection every second and commits one row. This method also creates the table for those
+        rows.
+        """
         from outlast.plugins.postgres.clients._connection_probe import SETUP
         from outlast.plugins.postgres.clients.sql_load import create_tables
 
@@ -134,7 +142,7 @@ class SqlWorkload(Workload):
         return [rendered_on_route(cluster, spec, route)]
 
     def check_restorable(self, drill: DrillSpec, cluster: Cluster) -> None:
-        """Raise UnavailableError without an archive, and ConfigError if no workload's rows can be read back."""
+        """Raise UnavailableError if there is no WAL archive, and ConfigError if no workload's rows can be read back."""
         from outlast.plugins.postgres.backups.restored_final_read import check_restorable
 
         check_restorable(drill, cluster)
@@ -142,7 +150,7 @@ class SqlWorkload(Workload):
     async def read_restored(
         self, cluster: Cluster, drill: DrillSpec, faults: Sequence[FaultRecord], progress: Progress
     ) -> RestoredRead | None:
-        """Restore the archive to a separate server, read it, and remove it."""
+        """Restore a backup to a temporary server, read the workloads' rows from it, and remove the server."""
         from outlast.plugins.postgres.backups.restored_final_read import restored_final_read
 
         return await restored_final_read(cluster, drill, faults, progress)

@@ -1,4 +1,4 @@
-"""The clients of the ``append`` workload. Their writes are computed lazily in batches, not one by one."""
+"""Simulates the clients of the ``append`` workload. Their writes are computed lazily in batches, not one by one."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class WorkerSpec:
     """A group of clients that share a write rate.
 
     Attributes:
-        node: The node that they are pinned to, or None if they follow the primary.
+        node: The only node that the clients connect to, or None if they connect to whichever node is the primary.
     """
 
     node: str | None

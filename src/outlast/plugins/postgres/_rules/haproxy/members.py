@@ -1,4 +1,4 @@
-"""Rules that compare the servers for writes with the cluster's nodes."""
+"""Review rules that compare the ``server`` lines of HAProxy's backends with the cluster's database nodes."""
 
 from __future__ import annotations
 
@@ -92,8 +92,8 @@ def _is_disputed(
 ) -> bool:
     """Return whether it is unclear which cluster a backend is meant for, because ``server`` belongs to another one.
 
-    If this cluster has a second write backend, this backend may be the other cluster's, and ``server`` its only
-    correct entry.
+    This happens if several write backends appear to serve this cluster. ``backend`` may then really be meant for
+    the other cluster, in which case ``server`` is correct and the lines for this cluster's nodes are the mistake.
     """
     return len(haproxy.write_backends) > 1 and bool(_other_cluster_of(backend, server, haproxy, deployment))
 
@@ -137,9 +137,9 @@ def _server_like(
 ) -> Edit | None:
     """Return the edit that adds a server line for ``node`` by copying the line of the node ``model``.
 
-    The ports are copied unchanged. If they are wrong for ``node``, the next review corrects them.
+    The ports are copied unchanged. If they are wrong for ``node``, a later review of the edited file reports that.
     """
-    # The line goes through a pooler, and the pooler of ``node`` is unknown.
+    # The line to copy points to a pooler on another host, and it is unknown which pooler serves ``node``.
     if server.database_host != server.host:
         return None
     host = deployment.addresses.full_name(node.host)
@@ -220,9 +220,9 @@ def check_addresses(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[
 def check_one_cluster(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
     """Report a server in a write backend that belongs to another cluster.
 
-    A backend may list a whole second cluster as backup servers, or several Citus groups, on purpose. Unless the
-    backend also lacks one of this cluster's nodes, backup servers are only a warning, and Citus groups are not
-    reported.
+    Two such setups can be deliberate: a whole second cluster as ``backup`` servers, and several Citus groups in one
+    backend. The first is therefore only a warning, and the second is not reported. Neither exception applies if the
+    backend also lacks one of this cluster's nodes.
     """
     for backend in haproxy.write_backends:
         if not _listed_nodes(backend, haproxy, deployment):
@@ -259,7 +259,8 @@ def check_one_cluster(haproxy: HaproxyConfig, deployment: Deployment) -> Iterato
 def check_writes_are_taken(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
     """Report a cluster that has HAProxy backends but none for writes.
 
-    Nothing is reported if another HAProxy has a write backend, or if a missing file may have one.
+    Nothing is reported if another HAProxy has a write backend, or if the review did not get all of this HAProxy's
+    configuration files.
     """
     if haproxy.write_backends or any(other.write_backends for other in deployment.haproxy):
         return
@@ -351,7 +352,8 @@ def _file_of(pooler: PgbouncerConfig) -> str:
 def check_pooler_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
     """Report a server whose port differs from that of the PgBouncer on its host.
 
-    The finding is certain only if files grouped by host, or a Compose project, prove which PgBouncer the host runs.
+    The finding is certain only if it is known that the host uses this PgBouncer file. That is the case if the user
+    supplied one directory for each host, or if a Compose project mounts the file.
     """
     for backend in haproxy.backends:
         strangers = haproxy.cluster.strangers(backend.section)

@@ -1,1 +1,4 @@
-"""The driver kit: one small application on many PostgreSQL drivers. See docs/guides/driver-settings.md."""
+"""One small test application, written for each of many PostgreSQL drivers.
+
+See docs/guides/driver-settings.md.
+"""

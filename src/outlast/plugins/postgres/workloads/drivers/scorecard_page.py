@@ -1,4 +1,4 @@
-"""Renders the driver scorecard as an HTML page, with the settings that each program used."""
+"""Renders the driver scorecard as HTML: how each PostgreSQL driver coped with each fault, and with which settings."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from outlast.report.suite_report import CodeCheckReport, SkippedReport, SuiteRep
 def scorecard_page(suite: SuiteReport, snippets: Mapping[str, Mapping[str, str]]) -> str:
     """Return the HTML page for the ``drivers`` suite.
 
-    ``snippets`` holds the source code of each set of settings, by driver name and then by settings name.
+    Each driver is tested with several named configurations. ``snippets`` holds the source code of each, by driver
+    name and then by configuration name.
     """
     card = scorecard(suite.members)
     drivers = [
