@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import fnmatch
 import hashlib
 import re
 from dataclasses import dataclass, field
-from fnmatch import fnmatchcase
 from functools import lru_cache
 from ipaddress import IPv4Interface
 from posixpath import basename
@@ -68,9 +68,14 @@ class HostFile:
     @property
     def text(self) -> str:
         """The file's content as text. UTF-16, and lines that end only in carriage returns, are converted."""
-        if b"\n" not in self.content or detect_encoding(self.content) != "utf-8-sig":
-            return _decoded(self.content)
-        return self.content.decode("utf-8-sig", errors="replace")
+        return _text(self.content)
+
+
+@lru_cache(maxsize=256)
+def _text(content: bytes) -> str:
+    if b"\n" not in content or detect_encoding(content) != "utf-8-sig":
+        return _decoded(content)
+    return content.decode("utf-8-sig", errors="replace")
 
 
 @lru_cache(maxsize=256)
@@ -121,7 +126,7 @@ class StackHost:
 
     def matching(self, pattern: str) -> list[str]:
         """Return the paths that match a pattern, in which ``*`` also matches a slash."""
-        return sorted(path for path in self.files if fnmatchcase(path, pattern))
+        return sorted(fnmatch.filter(self.files, pattern))
 
     def kernel_settings(self) -> dict[str, FileSetting]:
         """Return the host's sysctl settings. systemd applies the files sorted by name, with /etc/sysctl.conf last."""

@@ -8,6 +8,7 @@ import signal
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
+from functools import lru_cache
 from pathlib import PurePosixPath
 from typing import Final, NamedTuple
 
@@ -136,6 +137,11 @@ class Unit:
 
 def environment_file(written: str, path: str) -> dict[str, Directive]:
     """Return the variables in an ``EnvironmentFile``, each with the line that sets it."""
+    return dict(_variables_in(written, path))
+
+
+@lru_cache(maxsize=256)
+def _variables_in(written: str, path: str) -> Mapping[str, Directive]:
     variables = {}
     text, line, counted = _LINE_END.sub("\n", written), 1, 0
     for assignment in re.finditer(_VARIABLE, text):
@@ -173,6 +179,7 @@ def command(line: str, variables: Mapping[str, str]) -> tuple[str, list[str]]:
     return line.removesuffix(rest), argv
 
 
+@lru_cache(maxsize=256)
 def section_of(key: str) -> str:
     """Return the section in which a directive belongs, or "" if that is not known."""
     return next((section for section, keys in _SECTIONS.items() if keys.fullmatch(key)), "")
@@ -221,11 +228,12 @@ def load_unit(name: str, paths: Iterable[str], read: Callable[[str], str], hostn
     main = next((path for path in places if path in known), None)
     if main is None or not read(main):
         return None
+    candidates = [path for path in known if ".service.d/" in path and path.endswith(".conf")]
     drop_ins = {
         PurePosixPath(path).name: path
         for place in reversed(places)
-        for path in known
-        if path.startswith(f"{place}.d/") and path.endswith(".conf")
+        for path in candidates
+        if path.startswith(f"{place}.d/")
     }
     specifiers = {
         "%": "%",
@@ -256,14 +264,19 @@ def load_unit(name: str, paths: Iterable[str], read: Callable[[str], str], hostn
     return unit
 
 
-def _assignments(text: str) -> Iterator[tuple[str, str, str, int]]:
-    """Yield the section, the key, the value and the first line of each assignment."""
-    section = ""
+@lru_cache(maxsize=256)
+def _assignments(text: str) -> tuple[tuple[str, str, str, int], ...]:
+    """Return the section, the key, the value and the first line of each assignment.
+
+    The result is cached, because a host's units are loaded again for each question about its services.
+    """
+    section, assignments = "", []
     for number, line in _logical_lines(text):
         if header := re.match(r"\[([\w-]+)\]", line):
             section = header[1]
         elif entry := re.match(r"(\w+)[ \t]*=(.*)", line):
-            yield section, entry[1], entry[2].strip(), number
+            assignments.append((section, entry[1], entry[2].strip(), number))
+    return tuple(assignments)
 
 
 def _logical_lines(text: str) -> Iterator[tuple[int, str]]:
@@ -288,7 +301,7 @@ def listed_units(text: str) -> list[str]:
 def enabled_units(paths: Iterable[str], read: Callable[[str], str]) -> list[str]:
     """Return the services that presets and ``.wants`` directories enable, and those started by hand."""
     decided: dict[str, bool] = {}
-    for path in sorted(paths):
+    for path in sorted(path for path in paths if path.startswith("/etc/systemd/")):
         if fnmatchcase(path, "/etc/systemd/system/*.target.wants/*.service"):
             decided[PurePosixPath(path).stem] = True
         elif fnmatchcase(path, "/etc/systemd/system-preset/*.preset"):

@@ -116,7 +116,7 @@ def settings_of(data: object, root: FileSetting, origins: Mapping[str, FileSetti
         for key, inner in children:
             name = _name(section, str(key))
             origin = origins[name] if name in origins else settings[name]
-            settings.entries[name] = replace(origin, value=inner)
+            settings.entries[name] = origin if origin.value is inner else replace(origin, value=inner)
             waiting.append((name, inner))
     return settings
 

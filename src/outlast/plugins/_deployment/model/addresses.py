@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, lru_cache
 from ipaddress import ip_address
 from typing import Final
 
@@ -16,6 +16,7 @@ _NAME: Final = re.compile(r"(?![x\d]+(\.[x\d]+){3}$)[a-z0-9][\w.-]*")
 """Matches a host name in lower case, but not a placeholder such as ``10.0.0.x``."""
 
 
+@lru_cache(maxsize=1024)
 def ip_version(host: str) -> int | None:
     """Return 4 or 6 for an address, and None for anything else."""
     try:
@@ -24,12 +25,14 @@ def ip_version(host: str) -> int | None:
         return None
 
 
+@lru_cache(maxsize=1024)
 def _host_of(endpoint: str) -> str:
     """Return an endpoint's host. An IPv6 address without brackets is taken to have no port."""
     bare = endpoint.strip().strip("'\"")
     return bare if ip_version(bare) else host_and_port(endpoint)[0]
 
 
+@lru_cache(maxsize=1024)
 def _normalised(host: str) -> str:
     """Return the usual form of an address or a name, or "" for a wildcard or a placeholder."""
     if ip_version(host):
