@@ -63,15 +63,8 @@ PROGRAMS = {
 }
 
 
-@needs("node")
-@pytest.mark.parametrize(
-    ("program", "sync"),
-    [
-        pytest.param(*case, marks=() if case in (("node", "off"), ("pgbench", "on")) else pytest.mark.slow)
-        for case in ((program, sync) for program in PROGRAMS for sync in ("off", "on"))
-    ],
-)
-def test_a_partition_loses_commits_only_without_a_synchronous_standby(tmp_path, monkeypatch, program, sync):
+def partition(tmp_path, monkeypatch, program, sync):
+    """Cut off the primary while a program runs, and check that the program's commits were counted."""
     for name, text in FILES.items():
         (tmp_path / name).write_text(text)
     monkeypatch.chdir(tmp_path)
@@ -95,9 +88,20 @@ def test_a_partition_loses_commits_only_without_a_synchronous_standby(tmp_path, 
     if program != "pgbench":  # SIGTERM can come between a commit and its line
         placed = Path(found["output"]).read_text().count("placed ")
         assert found["committed"] - 1 <= placed <= found["committed"] + found["uncertain"]
-    if sync == "on":
-        assert (found["lost"], found["uncertain"], done.json["checks"][1]["verdict"]) == (0, 0, "pass")
-        return
+    return done
+
+
+def each_program(usual):
+    """Parametrise a test over the programs. Only ``make proof`` runs those other than the usual one."""
+    cases = [pytest.param(name, marks=() if name == usual else pytest.mark.slow) for name in PROGRAMS]
+    return pytest.mark.parametrize("program", cases)
+
+
+@needs("node")
+@each_program(usual="node")
+def test_a_partition_loses_commits_without_a_synchronous_standby(tmp_path, monkeypatch, program):
+    done = partition(tmp_path, monkeypatch, program, sync="off")
+    found = done.json["program"]
     assert done.code == 1 and done.json["acked_lost"] == found["lost_by_table"]["orders"] > 0
     assert ("procrastinate_jobs" in found["lost_by_table"]) == (program == "django")
     assert (

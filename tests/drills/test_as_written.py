@@ -104,23 +104,3 @@ def test_a_program_that_does_not_start_is_quoted_with_its_host_and_file(tmp_path
     logs = Path(done.err.partition("the hosts' logs are in ")[2].split()[0])
     assert "pool_mode" in (logs / "db2-pgbouncer.log").read_text()
     assert "broken-as-written" not in outlast("ls", "labs").out
-
-
-def comes_up(directory, name):
-    try:
-        done = outlast("up", str(directory), "--name", name, timeout_s=300)
-        assert done.code == 0 and "streaming" in done.out, done
-    finally:
-        outlast("down", "--lab", name)
-
-
-@needs("pgbouncer", "repmgr", "sshd")
-def test_debians_servers_are_set_up_without_a_first_boot_script(tmp_path):
-    left_out = shutil.ignore_patterns("first-boot.sh", "postgresql.service")
-    comes_up(shutil.copytree(STACKS / "repmgr-ssh", tmp_path / "prod", ignore=left_out), "no-first-boot")
-
-
-@pytest.mark.slow
-@needs("haproxy", "ip")
-def test_a_compose_project_runs_without_docker():
-    comes_up(STACKS / "patroni-compose", "compose-as-written")

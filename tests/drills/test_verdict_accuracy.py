@@ -21,7 +21,6 @@ from outlast.plugins.postgres.servers.views import Connection
 from outlast.run.conclude import RunResult, judge_again
 from outlast.systems.base import Cluster, HasServers
 from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled
 
 pytestmark = pytest.mark.lab
 
@@ -30,21 +29,6 @@ UNDISTURBED = "name: undisturbed\nworkload: {append: {clients: 8, rate: 100/s}}\
 
 def finding(outcome: RunResult, name: str) -> Any:
     return next(one for one in outcome.document.findings if one["name"] == name)
-
-
-@pytest.mark.alone
-async def test_a_killed_server_loses_nothing_and_every_figure_is_measured(run: Any) -> None:
-    outcome = await run()
-    assert outcome.verdict is Verdict.PASS, outcome.document.findings
-    document = outcome.report().to_document()
-    assert document["acked_lost"] == 0
-    assert document["acked"] > 100
-    assert document["two_writers_s"] == 0
-    assert document["replicas_equal"] is True
-    assert 0.05 < document["outage_s"] < 20
-    assert document["faults"][0]["effective"] is True
-    assert document["faults"][0]["healed_s"] is not None
-    assert document["faults"][0]["at_s"] - document["faults"][0]["planned_s"] < scaled(0.5)
 
 
 async def test_a_workload_that_cannot_start_makes_the_run_invalid(

@@ -28,6 +28,16 @@ def _empty_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterato
     "line",
     [
         "drill takeover",
+        "suite integration",
+        pytest.param("suite checklist", marks=needs("prometheus")),
+        "suite replication",
+        "suite consensus",
+        "suite consensus --system patroni-3dcs",
+        "suite raft-failure",
+        "suite raft-recovery",
+        "suite raft-network",
+        "suite raft-cascading",
+        "suite raft-soak",
         pytest.param("suite pgaf", marks=needs("pg_autoctl")),
         pytest.param("suite checklist --system pg_auto_failover", marks=needs("pg_autoctl", "prometheus")),
         "suite application",
@@ -49,6 +59,15 @@ def test_a_command_reaches_its_first_write_and_ends_cleanly_on_ctrl_c(line: str)
 @pytest.mark.parametrize("line", ["validate six-node", "chaos health"])
 def test_a_short_command_succeeds(line: str) -> None:
     run_to_end(line)
+    assert_nothing_left()
+
+
+@pytest.mark.parametrize("preset", ["six-node", pytest.param("pg_auto_failover", marks=needs("pg_autoctl"))])
+def test_a_preset_comes_up_and_accepts_a_write(preset: str) -> None:
+    run_to_end(f"up {preset}")
+    write_a_row()
+    run_to_end("status")
+    run_to_end("down")
     assert_nothing_left()
 
 

@@ -8,8 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from first_write import assert_nothing_left, labs_removed, run_to_end, run_to_first_write, write_a_row
-from skips import needs
+from first_write import labs_removed, run_to_first_write
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 
@@ -21,32 +20,6 @@ def _empty_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterato
         yield
 
 
-@pytest.mark.parametrize(
-    "line",
-    [
-        "suite integration",
-        "soak",
-        pytest.param("suite checklist", marks=needs("prometheus")),
-        "suite failover",
-        "suite replication",
-        "suite consensus",
-        "suite consensus --system patroni-3dcs",
-        "chaos",
-        "suite raft-failure",
-        "suite raft-recovery",
-        "suite raft-network",
-        "suite raft-cascading",
-        "suite raft-soak",
-    ],
-)
+@pytest.mark.parametrize("line", ["soak", "suite failover", "chaos"])
 def test_a_command_reaches_its_first_write_and_ends_cleanly_on_ctrl_c(line: str) -> None:
     run_to_first_write(line)
-
-
-@pytest.mark.parametrize("preset", ["six-node", pytest.param("pg_auto_failover", marks=needs("pg_autoctl"))])
-def test_a_preset_comes_up_and_accepts_a_write(preset: str) -> None:
-    run_to_end(f"up {preset}")
-    write_a_row()
-    run_to_end("status")
-    run_to_end("down")
-    assert_nothing_left()
