@@ -6,14 +6,20 @@ from collections.abc import Collection, Mapping
 from typing import Final, Literal
 
 CONCURRENT: Final = "concurrent"
-"""The key in the evidence details for whether two nodes' writes overlapped in time. Older releases did not set it."""
+"""A key in the details of split-brain evidence. Its value is whether two nodes' writes overlapped in time.
+
+Runs that older releases of Outlast stored do not have this key.
+"""
 
 Obstacle = Literal["overload", "no-final-read", "steps-left-out"]
 """Why a check could not be completed reliably: an overloaded machine, no final read, or skipped drill steps."""
 
 
 def split_brain_clause(anomalies: Collection[str], details: Mapping[str, object]) -> str:
-    """Return a clause that describes the split brain, from a finding's anomalies and its first evidence's details."""
+    """Return a clause that describes a split brain.
+
+    ``anomalies`` are the anomalies of the finding, and ``details`` comes from its first piece of evidence.
+    """
     if details.get(CONCURRENT):
         return "two nodes accepted writes"
     if "two_writers" in anomalies:
@@ -24,5 +30,9 @@ def split_brain_clause(anomalies: Collection[str], details: Mapping[str, object]
 
 
 def losses_by_path(lost: float, direct: float) -> str:
-    """Return a phrase that counts the lost writes sent through the route and those sent over direct connections."""
+    """Return a phrase that splits the number of lost writes by how their clients were connected.
+
+    ``direct`` of the ``lost`` writes were sent straight to a node. The others took the clients' normal route to the
+    primary, such as a proxy.
+    """
     return f"{lost - direct:,} through the route, {direct:,} on Outlast's direct connections to the nodes"

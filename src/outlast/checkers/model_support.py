@@ -1,6 +1,7 @@
-"""Decides whether a model can check a history at all.
+"""Decides whether a consistency model can check a history at all.
 
-The model must support every operation, and the history's reader must not have dropped any that matter.
+The model must support every operation, and no relevant operation may have been dropped when the history file was
+parsed.
 """
 
 from __future__ import annotations

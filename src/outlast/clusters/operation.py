@@ -1,7 +1,8 @@
 """An operator's actions on a running cluster: add, remove, reseed, maintain, pause and restart.
 
-The cluster's capabilities (``systems/base.py``) do the work. This module has the logic that all systems share: it
-chooses names and addresses, keeps the lab's stored spec up to date, and locks the lab against concurrent changes.
+Each system implements the actions, through the optional interfaces in ``systems/base.py``. This module has the
+logic that all systems share: it chooses names and addresses, keeps the lab's stored spec up to date, and locks the
+lab against concurrent changes.
 """
 
 from __future__ import annotations
@@ -71,7 +72,8 @@ def known_member(cluster: Cluster, name: str) -> None:
 def next_name(spec: ClusterSpec, neighbours: Sequence[ClusterSpec] = ()) -> str:
     """Return a name for a new node: the prefix of the last numbered node, followed by the next free number.
 
-    The name also differs from all member names in ``neighbours``, the other clusters of the same file.
+    The name also differs from all member names in ``neighbours``, the other clusters that are defined in the same
+    cluster file.
     """
     matches = [match for node in spec.nodes if (match := _NUMBERED.fullmatch(node.name))]
     taken = {member.name for cluster in (spec, *neighbours) for member in cluster.members()}
@@ -92,7 +94,7 @@ async def add_node(
     priority: int | None = None,
     neighbours: Sequence[ClusterSpec] = (),
 ) -> NodeView:
-    """Add a node, and return its view once it is streaming. A failure leaves nothing behind.
+    """Add a node, and return its status once it is streaming. A failure leaves nothing behind.
 
     The default name comes from ``next_name``. The node must not take a name, address or port of the
     ``neighbours``, which are the other clusters in the same file.
@@ -202,7 +204,8 @@ async def remove_node(cluster: Cluster, name: str, progress: Progress) -> None:
         progress(f"removing {name}")
         await cluster.remove_node(name)
         keep_spec(cluster)
-        await apply_links(cluster)  # otherwise, the next host with this address would inherit the links
+        # Reapply the network conditions between zones, or a new host with this address would inherit the old ones.
+        await apply_links(cluster)
         await refresh_services(cluster)
 
 

@@ -49,9 +49,8 @@ def _json_schema(section: ClusterSection[Any], handler: GetJsonSchemaHandler) ->
     annotation: Any = section.annotation or section.model
     schema = handler(TypeAdapter(annotation).core_schema)
     default = section.to_json(section.default())
-    stated = (
-        {} if isinstance(default, dict) else {"default": default}
-    )  # a mapping's default is omitted, as for a field with a default factory
+    # Omit a default that is a mapping, as pydantic does for a field with a default factory.
+    stated = {} if isinstance(default, dict) else {"default": default}
     return {
         "title": section.key.replace("_", " ").title(),
         **schema,
@@ -92,7 +91,7 @@ class Sectioned:
         given = (data.kwargs or {}) if isinstance(data, ArgsKwargs) else data
         if not isinstance(given, dict):
             return data
-        known = given.get(SECTIONS_FIELD, SectionValues())  # dataclasses.replace passes the field on
+        known = given.get(SECTIONS_FIELD, SectionValues())  # present when called by dataclasses.replace
         if not isinstance(known, SectionValues):
             raise problem("unknown setting", SECTIONS_FIELD)
         stated = {key: given[key] for key in given if key not in cls.__dataclass_fields__ and key in SECTIONS}

@@ -66,7 +66,7 @@ class WallClock(Fault):
 
     @abstractmethod
     def checked(self, params: Mapping[str, JSON]) -> float:
-        """Validate and return the size of the fault. Raises ConfigError if it is out of range."""
+        """Validate and return the size of the jump or the clock's speed. Raises ConfigError if it is out of range."""
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
         self.checked(params)
@@ -132,7 +132,7 @@ class ClockJump(WallClock):
 class ClockDrift(WallClock):
     """Makes the wall clock run fast or slow.
 
-    The fault took effect if the server's time drifts at about that rate.
+    The fault took effect if the server's time drifts at about the requested rate.
     """
 
     name = "clock_drift"

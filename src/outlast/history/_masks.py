@@ -1,4 +1,7 @@
-"""Selects operations by their function, so that a report counts only a program's real work, and counts it once."""
+"""Selects a history's operations by function name, such as ``read``.
+
+Reports use this to count only the real work of a user's program, and to count it only once.
+"""
 
 from __future__ import annotations
 
@@ -16,8 +19,8 @@ BOOKKEEPING_FUNCTIONS: Final = ("command-started", "command-ended")
 def counted_once(ops: Ops) -> Mask:
     """Return the mask of the operations to count, so that no work of a user's program is counted twice.
 
-    If a program reports its own operations, the mask excludes the program's commits that were observed on the
-    servers.
+    The same work can be recorded twice: as an operation that the program reported, and as a commit that Outlast
+    observed on the servers. If a program reported any operations, the mask excludes its observed commits.
     """
     return ~with_function(
         ops,

@@ -13,7 +13,7 @@ class OperatorAction:
         at_ns: The monotonic time at which the action began.
         action: The action's name, as in a drill's ``operator`` key.
         node: The member that the action applied to.
-        detail: What was done, as a clause.
+        detail: What was done, as a phrase such as "started postgres".
     """
 
     at_ns: int

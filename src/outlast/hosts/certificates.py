@@ -129,7 +129,7 @@ def libpq_environment(folder: Path) -> dict[str, str]:
 
 
 def context(folder: Path, *, server: bool = False) -> ssl.SSLContext | None:
-    """Return a mutual TLS context for a program in a lab or host, or None if the lab does not use TLS.
+    """Return a mutual TLS context for the lab or host that owns ``folder``, or None if the lab does not use TLS.
 
     The context is cached until the CA certificate file changes.
     """

@@ -1,7 +1,7 @@
 """Delays the healing of a fault until the clients recover without help, or the downtime limit has passed.
 
-The failed host or service stays down in the meantime. An outage that only Outlast's healing would end
-therefore exceeds its limit, in both drills and assessments.
+The failed host or service stays down in the meantime. So if the clients would recover only once Outlast heals the
+fault, the outage exceeds its limit. This applies to both drills and assessments.
 """
 
 from __future__ import annotations
@@ -30,10 +30,10 @@ _FAILING_CONNECTIONS: Final = "new connections"
 
 
 class ClientRecovery:
-    """Waits until the clients commit again through their own route.
+    """Waits until the workload's clients can commit again over their usual path to the primary.
 
     Args:
-        usual_s: The downtime that the system's timing model allows. It is used for an outage checker that has
+        usual_s: The downtime that the cluster's timeout settings allow. It is used for an outage checker that has
             no limit.
         watch: The overload monitor. On an overloaded machine, a wait is extended by the delay that the
             overload can explain.
@@ -57,7 +57,7 @@ class ClientRecovery:
         if is_requested and not outages:
             self._limits_s = [usual_s]
         self.restarts_limit = any(outage.per_fault for outage in outages)
-        """Whether the downtime limit is counted from each fault separately."""
+        """Whether the downtime limit applies to each fault separately, so that a new fault restarts the clock."""
 
     @property
     def waits(self) -> bool:

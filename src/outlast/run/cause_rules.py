@@ -1,4 +1,4 @@
-"""Applies a system's log rules to a run, to name the cause of each failed check."""
+"""Names the cause of each failed check of a run, using a system's log rules: patterns that recognise known causes."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def rules_of(system: str) -> tuple[CauseRule, ...]:
 
 
 def diagnostician_for(document: RunDocument) -> Diagnostician:
-    """Return a diagnostician that uses the run's log rules and settings to name the causes of its findings."""
+    """Return a ``Diagnostician``, which names the causes of a run's findings from the run's log rules and settings."""
     system = _logging_system(document.system, document.notes)
     settings, is_complete = _settings(document)
     noted = document.notes.get(RULE_SETTINGS)
@@ -91,8 +91,8 @@ def _settings(document: RunDocument) -> tuple[dict[str, str], bool]:
     )
     settings |= _flattened(dict(counts))
     if document.system not in SYSTEMS or traits_of(document.system).runs_user_files:
-        # If the system is not installed or runs the user's own files, only the synchronous mode and the
-        # member counts are known. The value "off" is dropped, because an unknown synchronous mode is also
+        # If the system is not installed or runs the user's own configuration files, only the synchronous mode and
+        # the member counts are known. The value "off" is dropped, because an unknown synchronous mode is also
         # stored as "off".
         known = ("sync", "count.nodes", *(["count.dcs"] if document.system in SYSTEMS else []))
         return {name: settings[name] for name in known if settings.get(name, "off") != "off"}, False
@@ -119,7 +119,8 @@ def logged_lines(
     The lines span from ``start_ns`` until now, because the recovery is part of the run.
 
     Args:
-        waits: Lines from ``ProcessWatch``, which are merged with the log lines.
+        waits: Lines that describe what the nodes' processes were waiting for, from ``ProcessWatch``. They are
+            merged with the log lines.
         notes: The run's notes, which may select the log rules of another system.
     """
     system = _logging_system(cluster.spec.system, notes or {})

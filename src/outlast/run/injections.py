@@ -1,8 +1,8 @@
 """The life cycle of an injected fault: resolve its targets, record it, verify its effect, probe it, and heal it.
 
 Every injection is written to the journal in the lab's directory before it is made, and is recorded before its
-effect is known. Failures to inject or heal are recorded too. The timing is up to the caller, which is a
-timeline, a test, a suite's check or a command.
+effect is known. Failures to inject or heal are recorded too. The caller decides when to inject and heal. It is a
+drill's timeline, a test, a suite's check or a command.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ INJECTING: Final = "the run ended before the fault was fully injected"
 _POWERS_ON: Final = frozenset(
     {Mechanism.SIGNAL, Mechanism.AGENT, Mechanism.POWER, Mechanism.CABLE, Mechanism.DISK, Mechanism.CGROUP}
 )
-"""The mechanisms whose healing powers the target on and then starts its programs."""
+"""The fault mechanisms for which healing powers the target host on and then starts its programs."""
 OPERATIONS: Final = frozenset({"switchover", "failover", "restart", "rolling_update"})
 
 
@@ -102,7 +102,10 @@ class Injections:
         self.start_ns = start_ns
         self.records: list[FaultRecord] = []
         self.late_s = 0.0
-        """The longest delay of an injection past its planned time. Injections that waited for a target do not count."""
+        """The longest time by which an injection was later than planned, in seconds.
+
+        Injections that had to wait for their target to exist, such as a new primary, do not count.
+        """
 
     def begin(self, start_ns: int) -> None:
         """Set the start time, and keep only the records of injections that have not been healed."""
@@ -206,14 +209,17 @@ class Injections:
                 self._say("; ".join(map(str, skips)))
 
         skips: list[DetectionSkip] = []
-        # Shield the task from cancellation. If a lease were revoked without a record, the artificially short
-        # downtime would be checked as if it were real.
+        # Shield the task from cancellation. If the detection time were skipped (for example by revoking a DCS
+        # lease) without being recorded, the artificially short downtime would be checked as if it were real.
         opened.skipping = asyncio.create_task(skip())
         await asyncio.shield(opened.skipping)
         return skips
 
     async def finish_proofs(self) -> None:
-        """Wait for running manager operations and effect probes, because cancelling them would invalidate the run."""
+        """Wait a limited time for pending operations, such as a switchover, and for checks of a fault's effect.
+
+        Cancelling them at the end of the run would make the run invalid.
+        """
         if self._operations:
             await asyncio.wait(self._operations, timeout=scaled(OPERATION_GRACE_S))
             self._is_out_of_patience = True
@@ -231,9 +237,8 @@ class Injections:
             return await self._attempt(opened, may_wait=True)
         if others := tuple(target for target in opened.injection.targets if target not in off):
             self._stop_watching(opened)
-            with contextlib.suppress(
-                OutlastError, OSError
-            ):  # the full healing, which runs later, retries and reports errors
+            # Ignore errors here. All targets are healed again later, and that attempt reports any error.
+            with contextlib.suppress(OutlastError, OSError):
                 await journal.heal(opened.fault, self._cluster, replace(opened.injection, targets=others))
         return False
 
@@ -247,7 +252,7 @@ class Injections:
             await asyncio.sleep(journal.RETRY_S)
 
     async def heal_all(self) -> None:
-        """Heal every open injection, newest first. A healing that needs an unavailable server is retried last."""
+        """Heal every remaining injection, newest first. Those that need an unavailable server are retried last."""
         due = list(reversed(self._open))
         for opened in due:
             opened.is_due = True
@@ -305,17 +310,20 @@ class Injections:
             self._update(opened, **changes)
 
     def _keep_unhealed(self, opened: OpenInjection | None) -> None:
-        """Keep a partial injection open if it could not be healed at once, so that the healing is retried later."""
+        """Remember an interrupted injection that could not be rolled back, so that its healing is retried later."""
         if opened is not None and opened.entry.path.exists() and opened not in self._open:
             self._open.append(opened)
 
     def _record_cut_off(self, opened: OpenInjection) -> None:
-        """Record an injection that the end of the run cancelled. If its journal entry is gone, it has been healed."""
+        """Record that an injection was cancelled by the end of the run.
+
+        It counts as healed if its entry has been removed from the lab's journal of active faults.
+        """
         if not (self._is_out_of_patience and self._record_hang(opened, "the run ended first")):
             self._update(opened, effective=False, healed_ns=None if opened.entry.path.exists() else now_ns())
 
     def _record_hang(self, opened: OpenInjection, reason: str) -> bool:
-        """Record that the manager did not finish an operation, and return True.
+        """Record that the cluster manager did not finish an operation, such as a switchover, and return True.
 
         Return False without recording anything if the fault is not a manager operation, or if a later step
         affected its targets.

@@ -1,7 +1,8 @@
 """Publishes the live status of a run, in the file that ``outlast.history.live`` reads.
 
-An update runs twice a second in a separate thread and takes a few milliseconds. It reads the counts from the
-workers' memory-mapped tail files, and replaces the status file atomically.
+An update runs twice a second (less often during an assessment) in a separate thread, and takes a few milliseconds.
+It reads the operation counts from the memory-mapped files that the workload's workers write, and replaces the
+status file atomically.
 """
 
 from __future__ import annotations

@@ -41,7 +41,7 @@ T = TypeVar("T")
 Recovered = Callable[[Sequence[FaultRecord]], Awaitable[None]]
 
 _ROUND_S: Final = 0.3
-"""The time from the cluster manager's probe of its server until it has renewed its leader key, in seconds."""
+"""The seconds that the cluster manager needs from querying its PostgreSQL server to renewing its leader key."""
 _HEALTH_POLL_S: Final = 1.0
 _EXTERNAL_RECOVERY_S: Final = 120.0
 
@@ -54,7 +54,8 @@ class Nemesis(Injections):
         injector: Looks up a fault by name.
         keep: A callback that takes ownership of each fault with ``heal: never``. Without the callback, such a
             fault is healed at the end.
-        observed: Returns the latest observations, which save logins while waiting for a failover.
+        observed: Returns the latest samples of the nodes' roles. While waiting for a failover, they are used to log
+            in to the servers less often.
 
     Attributes:
         records: One record for each step whose injection was attempted, in order of injection.
@@ -104,8 +105,9 @@ class Nemesis(Injections):
         Args:
             recovered: A callback that waits for the cluster to recover. It is called with the fault records
                 after the last step has finished, and the run ends as soon as it returns.
-            resumed: A callback that returns when writes succeed again. A sequential step waits for it, and
-                ``end_ns`` is postponed by the resulting delay.
+            resumed: A callback that returns when writes succeed again. A step marked ``sequential``, which starts
+                only after the earlier steps have finished, also waits for this callback. ``end_ns`` is postponed by
+                the resulting delay.
         """
         self._delays = {
             place: asyncio.create_task(self._delay_ns(step, place, resumed))
@@ -160,8 +162,8 @@ class Nemesis(Injections):
         await asyncio.sleep(seconds_until(planned - AIM_NS))
         self._overdue.add(place)
         try:
-            # Wait for overdue earlier repeats of this step. Otherwise, all the repeats would be injected
-            # together as soon as their target comes back.
+            # If earlier steps with the same fault and target are still waiting for that target, wait for them.
+            # Otherwise, all these steps would be injected together as soon as the target comes back.
             if earlier := [self._tasks[at] for at in self._overdue if is_repeat_of(step, self._plan[at])]:
                 await asyncio.wait(earlier)
             opened = await self.inject(
@@ -186,7 +188,8 @@ class Nemesis(Injections):
         if step.heal == "end":
             return
         done = self.records[opened.place].at_ns
-        # Allow for a slow injection, so that this fault is still healed before the next step.
+        # Postpone end_ns by the time that the injection overran, so that this fault is still healed before the next
+        # step.
         if step.sequential:
             end_ns += max(0, done - planned)
         if step.heal == "after_failover":
@@ -222,7 +225,10 @@ class Nemesis(Injections):
     async def _delay_ns(
         self, step: PlannedInjection, place: int, resumed: Callable[[], Awaitable[None]] | None
     ) -> int:
-        """Wait until a sequential step may start, and return its delay relative to the plan."""
+        """Wait until a step marked ``sequential`` may start, and return its delay relative to the plan.
+
+        Such a step waits for the earlier steps to finish and for the cluster to recover.
+        """
         aimed_ns = self.start_ns + int(step.at_s * NS_PER_S) - AIM_NS
         await asyncio.sleep(seconds_until(aimed_ns))
         if place:
@@ -250,8 +256,8 @@ class Nemesis(Injections):
     async def _heal_last(self, opened: OpenInjection) -> None:
         """Heal a fault, unless it shares a target with a permanent fault.
 
-        In that case, the server that the healing needs will not come back, so this fault becomes permanent
-        too.
+        A permanent fault is one that is never healed. The server that this healing needs will then not come back,
+        so this fault becomes permanent too.
         """
         kept = {target for record in self.records if record.permanent for target in record.targets}
         if kept.isdisjoint(opened.injection.targets):

@@ -1,4 +1,4 @@
-"""The capability that lets a run check a cluster's features other than accepting writes, such as archiving."""
+"""An optional interface that lets a run check that a cluster's features, such as WAL archiving, still work."""
 
 from __future__ import annotations
 

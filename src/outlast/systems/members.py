@@ -63,7 +63,7 @@ class MemberCluster(ABC):
         managers: The names of other processes on each node, such as a sentinel.
         port: The port on which the server listens.
         majority_commits: Whether a write is acknowledged only when a majority has it.
-        lag_max: How many positions a replica may be behind in a healthy cluster.
+        lag_max: How many log entries a replica may be behind in a healthy cluster.
     """
 
     process: ClassVar[str]
@@ -99,7 +99,10 @@ class MemberCluster(ABC):
         return "" if await self.primary() else "the cluster has no leader"
 
     def routes(self) -> tuple[RouteView, ...]:
-        """Return the routes to the primary. The default lists every node's ``ADDRESS:PORT``, separated by commas."""
+        """Return the endpoints through which clients reach the primary.
+
+        By default there is one, which lists every node's ``ADDRESS:PORT``, separated by commas.
+        """
         addresses = ",".join(f"{node.address}:{self.port}" for node in self.spec.nodes)
         return (RouteView(f"{self.spec.system}-primary", self.spec.system, addresses, None),)
 
@@ -138,7 +141,7 @@ class MemberCluster(ABC):
         return node_spec
 
     async def observe(self, node: str, sink: ObservationSink) -> None:
-        """Report a member's state to the observer until cancelled."""
+        """Probe a member repeatedly, and pass each result to ``sink``, until cancelled."""
         waits = "sync" if self.majority_commits else "async"
         while True:
             sink.note(observation_of(await self.node_view(node), waits, synced=self.spec.fsync))

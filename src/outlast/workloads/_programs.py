@@ -26,7 +26,7 @@ class ProgramRun(Protocol):
         """The environment variables for the worker that runs the program."""
 
     async def start(self) -> None:
-        """Prepare for the worker's start. Raises ProgramNotStartedError or ConfigError."""
+        """Prepare to start the worker that runs the program. Raises ProgramNotStartedError or ConfigError."""
 
     async def wait_until_working(self, first_fault_s: float | None) -> None:
         """Wait until the program is working, so that the timeline can begin. Raises ProgramNotStartedError.
@@ -40,7 +40,9 @@ class ProgramRun(Protocol):
         """Return the monotonic time at which the program last did successful work."""
 
     def slack_ns(self, wanted_ns: int) -> int:
-        """Return how long beyond the downtime limit to wait for the program to do work after ``wanted_ns``.
+        """Return the extra time, beyond the downtime limit, that the program is given to resume its work.
+
+        Only work after the monotonic time ``wanted_ns`` counts as resuming.
 
         The extra time allows for pauses that the program makes anyway, such as between scheduled jobs.
         """
@@ -52,7 +54,7 @@ class ProgramRun(Protocol):
         """Clean up after the worker has stopped. This is called even if ``start`` failed."""
 
     async def completed(self, history: History) -> History:
-        """Return the history, extended with what is known about the program only after the final read."""
+        """Return the history with the program's results added. They are known only after the final read of the data."""
 
     def close(self) -> None:
         """Release all resources. This is called regardless of how the run ended."""
@@ -60,7 +62,7 @@ class ProgramRun(Protocol):
 
 @runtime_checkable
 class RunsProgram(Protocol):
-    """A workload whose one worker runs a user's program."""
+    """A workload with a single worker, which runs a user's program."""
 
     def _program_run(
         self, context: LoadContext, config: WorkerConfig, specs: Sequence[WorkloadSpec]

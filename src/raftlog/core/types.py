@@ -125,7 +125,8 @@ class Membership:
         auto_leave: Whether the leader leaves the joint configuration automatically.
         stores: Pairs of a node id and the id of that node's data directory. Votes and acknowledgements from a
             node with a different directory are ignored.
-        founding: Whether the cluster's first leader has yet to record the stores (see membership.py).
+        founding: Whether the cluster is new, so that its first leader has yet to record the members' data
+            directories in ``stores`` (see membership.py).
     """
 
     voters: tuple[int, ...] = ()
@@ -181,7 +182,10 @@ class Message:
 
 
 FORCE: Final = b"transfer"
-"""The context of a vote request in a leadership transfer, which overrides the leader's lease (thesis §3.10)."""
+"""The ``context`` of a vote request in a leadership transfer (thesis §3.10).
+
+Voters consider such a request even if they have recently heard from the current leader.
+"""
 
 
 @dataclass(frozen=True, slots=True)

@@ -48,7 +48,7 @@ async def answer(broker: KafkaBroker, api: Api, version: int, data: bytes, at: i
     """Decode and handle a request, and return the response without its correlation id. Raises ProtocolError.
 
     Args:
-        at: The position in ``data`` at which the client id ends.
+        at: The offset in ``data`` at which decoding starts, just after the client id in the request header.
     """
     kind, types, tagged = schema(api.name, version)
     turns = broker.node.turns

@@ -4,7 +4,7 @@ Every generation and every assignment is a log entry. Two Raft leaders can there
 generation, and a group with members accepts offset commits only from its current generation. These checks
 depend on the order of the log, not on the state in a leader's memory.
 
-Commands carry their own timestamps, because the state machine must not read a clock. They are infrequent, so
+Commands carry their own timestamps, because the state machine must not read a clock. Commands are infrequent, so
 they are encoded as JSON after the command code.
 """
 
@@ -78,37 +78,42 @@ def _command(*parts: object) -> bytes:
 
 
 def begin(name: str, group: Group, at_ms: int) -> bytes:
-    """Start a new generation with the members of ``group``, which have no assignments yet."""
+    """Return the command that starts a new generation with the members of ``group``, which have no assignments yet."""
     return _command("begin", name, _group_state(replace(group, offsets={}, empty_since_ms=at_ms)))
 
 
 def assign(name: str, generation: int, assignments: dict[str, bytes]) -> bytes:
-    """Set the partition assignment of each member of a generation."""
+    """Return the command that sets the partition assignment of each member of a generation."""
     return _command("assign", name, generation, {key: _text(value) for key, value in assignments.items()})
 
 
 def replace_member(name: str, generation: int, old: str, member: Member) -> bytes:
-    """Replace the ``old`` member id of a restarted static member with the new id, keeping the assignment."""
+    """Return the command that gives a restarted static member its new id in place of ``old``.
+
+    The member keeps its assignment.
+    """
     return _command("replace", name, generation, old, _member_state(member))
 
 
 def commit(name: str, generation: int, member: str, offsets: dict[tuple[str, int], Committed]) -> bytes:
-    """Commit offsets as a member of a generation, or as a standalone consumer with NO_GENERATION."""
+    """Return the command that commits offsets. A standalone consumer passes NO_GENERATION as the generation."""
     return _command("commit", name, generation, member, offsets_state(offsets))
 
 
 def delete(name: str) -> bytes:
-    """Remove a group that has no members."""
+    """Return the command that removes a group that has no members."""
     return _command("delete", name)
 
 
 def forget(name: str, partitions: Iterable[tuple[str, int]]) -> bytes:
-    """Delete a group's committed offsets for the given partitions."""
+    """Return the command that deletes a group's committed offsets for the given partitions."""
     return _command("forget", name, list(partitions))
 
 
 def expire(at_ms: int, retention_ms: int) -> bytes:
-    """Delete the expired offsets of groups without members, and those groups if no offsets remain.
+    """Return the command that deletes the expired offsets of groups without members.
+
+    It also deletes such a group if none of its offsets remain.
 
     ``ConsumerGroups.expired()`` defines when an offset expires.
     """

@@ -25,7 +25,7 @@ from outlast.units import NS_PER_S
 MARGIN_NS: Final = 3 * NS_PER_S
 """The grace period for an activity of the program: it is not late if it resumes this soon after it was due."""
 _OLDER_RUNS_NS: Final = 10 * NS_PER_S
-"""The assumed length of the steady state before the first fault, for runs that did not record when it began."""
+"""The assumed length of the steady state before the first fault, for runs that did not record its start."""
 _STATISTICS_DELAY_NS: Final = 10 * NS_PER_S
 _CERTAIN_SECONDS: Final = 3
 _STEADY_LOAD_NS: Final = 8 * NS_PER_S
@@ -36,7 +36,7 @@ _SILENCING: Final = ("host_power_off", "host_frozen", "power_loss", "net_blackho
 
 
 class Rhythm(NamedTuple):
-    """How regularly one activity (part) of a program worked before the fault.
+    """How regularly one activity of a user's program, such as inserts into one table, worked before the fault.
 
     Attributes:
         pause_ns: The activity's longest pause.
@@ -50,7 +50,7 @@ class Rhythm(NamedTuple):
 
 
 class LatePart(NamedTuple):
-    """An activity (part) of a program that resumed late or never. It was silent from ``start_ns`` to ``end_ns``.
+    """An activity of a user's program that resumed late or never. It was silent from ``start_ns`` to ``end_ns``.
 
     Attributes:
         due_ns: The latest time at which the activity would have been seen again if there had been no fault.
@@ -104,7 +104,10 @@ def _steady_parts(history: History, record: ProgramRecord) -> list[tuple[Program
 
 
 def _writes(history: History, record: ProgramRecord) -> Iterator[ProgramPart]:
-    """Yield one activity for each table and kind of change, with the times of the surviving commits that made it."""
+    """Yield one activity for each table and kind of change, such as inserts into one table.
+
+    Its times are those of the commits that made such a change and survived.
+    """
     ops, keys_of = history.ops, defaultdict(list)
     durable = durable_acks_of(history, commit_function(record.workload))
     for key, (changes, tables) in enumerate(zip_longest(record.changes, record.tables, fillvalue=())):
@@ -123,7 +126,8 @@ def late_parts(history: History, record: ProgramRecord, resumed_ns: int) -> list
             have finished its work.
     """
     late = list(_late(history, _steady_parts(history, record), resumed_ns))
-    # A process that never worked again has fewer workers and connections too, which need not be reported.
+    # If a process never sent queries again, it also has fewer workers and connections. Report only the missing
+    # queries.
     gone = {found.part.name for found in late if found.part.kind is PartKind.QUERIES and not found.ended}
     return [found for found in late if found.part.kind not in _OF_A_PROCESS or found.part.name not in gone]
 
@@ -147,7 +151,7 @@ def _late(
 
 
 def repeated_errors(record: ProgramRecord, after_ns: int) -> list[ErrorSeries]:
-    """Return the errors that a program began to get after a fault, and still got well after ``after_ns``."""
+    """Return the repeated errors that began after a fault and still occurred more than a second after ``after_ns``."""
     errors = record.steady_state.errors if record.steady_state else ()
     return [
         series

@@ -36,7 +36,7 @@ Fact = Literal[
     "old-primary-returned",
     "stale-node-promoted",
 ]
-"""What the probes of the nodes showed during a finding's period. ``symptoms.py`` defines each fact."""
+"""A label for what happened while a problem lasted, such as ``new-primary``. ``symptoms.py`` defines each label."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,31 +46,33 @@ class CauseRule:
     Attributes:
         id: The rule's name in JSON output.
         explains: The symptoms that this cause can produce.
-        cause: The cause in one sentence. It may use ``{node}`` (the subject), ``{outcome}`` (a clause about
-            which node ended up as the primary), ``{host}`` (where the first line of ``when`` was logged),
-            ``{entry}`` (the program that is the clients' only entry point), ``{stale_node}`` (with the fact
-            ``stale-node-promoted``) and the named groups of ``when``.
+        cause: The cause in one sentence. It may use ``{node}`` (the node that the problem concerns), ``{outcome}``
+            (a clause about which node ended up as the primary), ``{host}`` (where the first line of ``when`` was
+            logged), ``{entry}`` (the program that is the clients' only entry point), ``{stale_node}`` (with the
+            fact ``stale-node-promoted``) and the named groups of ``when``.
         when: Patterns that must all match.
         unless: Patterns that rule the cause out if any of them matches.
         quote: Patterns for further lines to show if they are present.
-        facts: If any are listed, at least one must hold.
-        settings: Patterns that settings must match, in lower case. A key is a key of the cluster file,
-            ``PROGRAM.NAME`` for the value that a program ran with, ``version.PROGRAM``, ``count.KIND`` for a
-            number of members, or ``route``. An unset setting is the empty string. ``A|B`` selects the first
-            of two settings that has a value.
+        facts: Labels for what happened while the problem lasted (see ``Fact``). If any are listed, at least one
+            must apply.
+        settings: For each setting, a pattern that its value must match in lower case. A setting is named by its key
+            in the cluster file, or by ``PROGRAM.NAME`` for the value that a program ran with, ``version.PROGRAM``,
+            ``count.KIND`` for a number of members, or ``route``. An unset setting is the empty string. ``A|B``
+            selects the first of two settings that has a value.
         remedy: What is known to help, either as text or as pieces of advice that depend on the settings.
         permanent: True if an overloaded machine cannot produce this cause, so the finding is not attributed
             to overload.
-        permanent_after_s: The cause is permanent only if the first line of ``when`` repeats for this long,
-            because overload can produce a shorter wait.
+        permanent_after_s: ``permanent`` applies only if the log line that matches the first pattern of ``when``
+            keeps repeating for this many seconds, because overload can produce a shorter wait.
         fallback: Whether the rule is tried only after all others, because it matches most incidents of its
             kind.
-        changes: The settings that the remedy changes, each given as the last part of its dotted name. The
-            system's ``remedies`` supplies their values for the run's cluster, and the cost.
-        timer: How many seconds this cause makes clients wait on any machine, as a sum of products of settings
-            and numbers. The cause is permanent if this alone reaches the limit.
-        standbys: If any are listed, no standby must have been promoted, each for a reason with one of these IDs,
-            and at least one for the first of them.
+        changes: The settings that the remedy changes, each given as the last part of its dotted name. The system's
+            ``remedies`` method supplies the new values for the run's cluster, and the drawback of the change.
+        timer: A formula for how many seconds this cause makes clients wait on any machine, written as a sum of
+            products of settings and numbers. If this wait alone reaches the check's limit, the finding is not
+            attributed to overload.
+        standbys: IDs of ``StandbyRule`` reasons why a standby was not promoted. If any are listed, every standby's
+            reason must be among them, and at least one standby must have the first reason in the list.
     """
 
     __pydantic_config__: ClassVar = {"extra": "forbid"}
@@ -102,8 +104,10 @@ class CauseFile:
     """The contents of a ``causes.yaml``.
 
     Attributes:
-        remedies: This system's own advice for rules from other files, by rule ID.
-        changes: The ``changes`` for each rule ID. They apply to all rules with that ID, in any file.
+        remedies: Advice that replaces a rule's ``remedy`` for this system, by rule ID. The rule may be defined in
+            another file.
+        changes: The settings that a rule's remedy changes, by rule ID. They replace the ``changes`` of every rule
+            with that ID, in any of the system's files.
         steps: For each step of a failover, the log line that shows that it was completed.
         standbys: The reasons for which the manager does not promote a standby, in the order to try them.
     """

@@ -1,8 +1,8 @@
 """Two models from elle-cli, which check that a write is never visible without the writes that preceded it.
 
 In ``comments``, the operations are ``write v`` and a ``read`` that returns the set of all values. In
-``sequential``, a ``read [k [v …]]`` returns the values of one client's subkeys from the last written to the
-first, with nil for a subkey that it did not find.
+``sequential``, one client writes the subkeys of a key in a fixed order. A ``read [k [v …]]`` returns their values
+in reverse order, with nil for a subkey that it did not find.
 
 Sources: elle-cli's comments.clj and sequential.clj, which are based on Jepsen's CockroachDB tests.
 """
@@ -72,7 +72,10 @@ class Comments:
 
 @dataclass(frozen=True, slots=True)
 class Sequential:
-    """Checks that a read of subkeys, from the last written to the first, never finds a nil after a value."""
+    """Checks that a read that sees a write also sees the same client's earlier writes.
+
+    A read lists the subkeys of a key from the last written to the first, so a nil must never follow a value.
+    """
 
     name: ClassVar[str] = "sequential"
 

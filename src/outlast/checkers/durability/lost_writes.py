@@ -31,7 +31,7 @@ from outlast.units import format_lsn
 
 @dataclass(frozen=True, slots=True)
 class LostWrites:
-    """Compares the writes of a workload with unique values against the final read.
+    """Compares a workload's writes, whose values are unique, with the data read at the end of the run (final read).
 
     The anomalies are:
 
@@ -154,7 +154,7 @@ def _acked_between(history: History, lost: I64) -> tuple[float, float]:
 
 
 def _direct(history: History, lost: I64) -> int:
-    """Return how many of the lost writes came from clients that are pinned to a node, and so bypass the route."""
+    """Return how many of the lost writes came from clients that connect directly to one fixed node."""
     return int(np.isin(history.ops.process[lost], history.ops.probes).sum())
 
 

@@ -25,7 +25,7 @@ from outlast.units import format_lsn
 
 @dataclass(frozen=True, slots=True)
 class Restorable:
-    """Compares the writes of a workload with unique values against a server restored from backup.
+    """Compares a workload's writes, whose values are unique, with the data on a server restored from backup.
 
     After a point-in-time recovery, the server must have every write that was acknowledged before the target
     time, and none that was sent after it. A write that was in flight at that time may be present or absent.

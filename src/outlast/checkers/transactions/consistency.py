@@ -9,8 +9,8 @@ The levels correspond to the literature as follows:
 - snapshot-isolation is generalized snapshot isolation, in which a snapshot may be stale. It forbids cycles
   that do not have two adjacent anti-dependencies.
 
-A level requires session order if its name indicates that. So do read-atomic, causal and pram, as their
-sources define them. What those three forbid is not expressed as cycles; see visibility.py.
+A level requires session order if its name says so. read-atomic, causal and pram require it too, as their sources
+define them. The anomalies that these three forbid are not expressed as cycles; see visibility.py.
 
 garbage-read, a read of a value that was never written, belongs to none of Adya's levels because his histories
 cannot contain one. Here, every level forbids it.
@@ -36,7 +36,10 @@ anti-dependency. G-nonadjacent has several, of which no two are adjacent, and G2
 """
 
 VARIANTS: Final = ("", "-process", "-realtime")
-"""The suffixes for the edges that a cycle uses besides dependencies: none, process order or real-time order."""
+"""The suffixes of a cycle's name, which show the edges that the cycle needs besides data dependencies.
+
+They stand for no further edges, process (session) order and real-time order.
+"""
 
 _READ_UNCOMMITTED = frozenset({"G0", "duplicate-elements", "reordered-appends", "garbage-read"})
 _READ_COMMITTED = _READ_UNCOMMITTED | {
@@ -124,9 +127,9 @@ Levels that are not listed need no search for a version order.
 INFERRED: Final = {
     level: split_variant(anomaly)[1] for level, anomaly in ORDERS.items() if split_variant(anomaly)[1]
 }
-"""For each level that requires session or real-time order, that order's suffix: ``-process`` or ``-realtime``.
+"""For each level in ``ORDERS`` that requires session or real-time order, the suffix ``-process`` or ``-realtime``.
 
-At these levels, the checker also uses that order to infer the order of versions.
+At these levels, the checker also uses the session or real-time order to infer the order of versions.
 """
 
 IMPLIED: Final[dict[str, frozenset[str]]] = {
@@ -139,7 +142,8 @@ IMPLIED: Final[dict[str, frozenset[str]]] = {
 """For each kind of cycle, the less severe kinds that it makes redundant.
 
 Once a cycle is found, those kinds are not searched for, because they would only report the same problem again. A
-cycle also implies its own variants. Source: Elle, consistency_model.clj implied-anomalies.
+cycle also makes its own ``-process`` and ``-realtime`` variants redundant. Source: Elle, consistency_model.clj
+implied-anomalies.
 """
 
 
@@ -161,8 +165,8 @@ def strongest(anomalies: Iterable[str], asked: str = "") -> tuple[str, ...]:
     """Return the strongest levels that these anomalies do not violate.
 
     The result has several levels if no single level implies the others. It is empty if every level is violated.
-    cursor-stability and the ``BY_SIGHT`` levels are checked only when requested, so they are considered only if
-    they equal ``asked``.
+    cursor-stability and the levels in ``BY_SIGHT`` are checked only when requested, so such a level is considered
+    only if it is ``asked``, the level that was requested.
     """
     unseen = {"cursor-stability", *BY_SIGHT} - {asked}
     out = {*ruled_out(anomalies), *unseen}

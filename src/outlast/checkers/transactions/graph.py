@@ -131,7 +131,9 @@ class GraphBuilder:
 
 
 def process_order(txns: Txns) -> tuple[I64, I64]:
-    """Return (earlier, later) arrays that order each transaction after its process's previous acknowledged one.
+    """Return the edges of session order as two arrays, (earlier, later).
+
+    Each transaction that did not definitely fail follows the previous acknowledged transaction of its process.
 
     An unacknowledged transaction may take effect at any later time, so nothing is ordered after it. O(n log
     n).
@@ -177,7 +179,7 @@ def add_real_time(builder: GraphBuilder, txns: Txns) -> None:
 
 
 def components(n_nodes: int, src: I32Array, dst: I32Array) -> I64:
-    """Return the strongly connected component of each node, using scipy.sparse.csgraph. O(nodes + edges)."""
+    """Return the strongly connected component of each node. O(nodes + edges) with scipy; small graphs do not use it."""
     if not len(src):
         return np.arange(n_nodes, dtype=np.int64)
     if n_nodes <= _FEW:

@@ -103,7 +103,7 @@ def _given_program() -> list[str]:
 
 def _receive_files(_context: click.Context, _option: click.Parameter, file: str | None) -> None:
     if file is not None:
-        # Imported here, because only the runs of an assessment pass --packed.
+        # Imported here, because only the drills that an assessment starts pass --packed.
         from outlast.plugins._stack.known_stacks import receive
 
         receive(Path(file))
@@ -332,7 +332,8 @@ async def _run(
 ) -> RunResult:
     drill, kept = planned.drill, KEPT_LAB.get()
     is_private = (kept is None or kept._is_private) and not request.keep and request.lab is None
-    # Monitors and witnesses do not count, because they are servers and not clients of the database.
+    # Any other service may be a client of the database. A pg_auto_failover monitor or a repmgr witness is itself a
+    # server, so it does not count as one.
     is_private &= all(service.kind in ("monitor", "witness") for service in spec.services)
     ONLY_OWN_CLIENTS.set(is_private and all(WORKLOADS[name]._uses_libpq for name in drill.workload))
     programs = [

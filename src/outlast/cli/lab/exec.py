@@ -43,7 +43,8 @@ async def execute(lab: str | None, host: str, argv: tuple[str, ...], as_json: bo
         streams[1:] = [syscalls.memfd_create("stdout"), syscalls.memfd_create("stderr")]
     env = psql_env(machine.folder)
     try:
-        # A host that runs the user's own files has a script that enters its environment.
+        # A host that runs the user's own deployment files has a script named enter, which runs a command in that
+        # host's environment.
         if (enter := machine.folder / "enter").exists():
             command = [str(enter), "--", *command]
         elif build := lab_build(opened):

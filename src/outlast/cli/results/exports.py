@@ -65,7 +65,8 @@ def export_run(
         )
     ours = stored(source, read_as)
     place = Path(source) if ours is None else ours
-    # Porcupine's logs contain keys and values instead of etcd requests, so they need the kv model.
+    # Porcupine's format holds gets and puts of single keys, so have the reader convert etcd requests to those, as
+    # it does for the kv model.
     history = read_history(
         place,
         read_as if ours is None else "outlast",

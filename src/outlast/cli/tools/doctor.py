@@ -1,4 +1,4 @@
-"""``outlast doctor``: what this machine has and lacks; with --lab, what is wrong with a cluster."""
+"""``outlast doctor``: checks this machine for what Outlast needs or, with --lab, diagnoses a lab's cluster."""
 
 from __future__ import annotations
 

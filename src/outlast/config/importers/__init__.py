@@ -2,5 +2,6 @@
 
     files ─▶ importers ─▶ draft ─▶ adapted to this machine ─▶ ClusterSpec and notes
 
+The draft collects what the importers have read until all files are done.
 To support a new format, implement ``Importer`` and register it in a plugin.
 """

@@ -70,8 +70,9 @@ class ImportNote:
 
     Attributes:
         words: The explanation for the user. It never contains a password.
-        harmless: Whether changing or omitting the line has no effect on failover or durability. Otherwise, such a
-            change counts as a decisive difference; see ``LabDifference``.
+        harmless: Whether changing or omitting the line has no effect on failover or durability. If it is False, a
+            changed or omitted line is reported as a difference that can affect the results; see
+            ``LabDifference.decisive``.
         key: The cluster file key that the line sets, or ``("nodes", NAME)`` for a node.
         item: The list entry that the line sets, if the key holds a list.
         replaces: The part of the user's cluster for which the lab runs a substitute, if any.

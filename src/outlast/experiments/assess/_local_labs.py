@@ -47,11 +47,17 @@ CORES: Final = {
 }
 """The number of CPU cores to reserve for a lab in each phase. The values are sized for a slow machine."""
 START_CORES: Final = 0.55
-"""The number of measured idle cores that lets one more lab start, even if all cores are reserved."""
+"""The idle CPU capacity, in cores, that one more lab needs in order to start.
+
+If this much is measured to be idle, the lab may start even though the reservations in ``CORES`` cover all cores.
+"""
 WINDOW_S: Final = 3.0
 SATURATED_CORES: Final = 0.2
 RESTART_S: Final = 4.0
-"""The seconds for which a lab gets a whole core after a crash or a switchover, whose downtime is CPU-bound."""
+"""How long a whole core is reserved for a lab after a process is killed or a switchover begins, in seconds.
+
+The downtime of these faults depends on the available CPU, and not on a timeout.
+"""
 RECOVERY_S: Final = 10.0
 """The seconds for which a lab counts as recovering after a fault is healed. After that, it is mostly waiting."""
 LABS_PER_CORE: Final = 3
@@ -63,7 +69,8 @@ SPARE_S: Final = 15.0
 
 def phase_of(live: Live | None) -> LabPhase:
     """Return the phase of a run, given the live status that the run has published."""
-    # Before the first fault, the workload may be running while the drill waits for the manager's loop.
+    # Before the first fault, a lab whose workload is running has finished starting. The drill is only waiting, for
+    # example for the right moment in the cluster manager's loop.
     if live is None or not live.faults:
         return LabPhase.WATCHING if live and live.phase == "load" else LabPhase.STARTING
     if any(fault.fault in CPU_BOUND and live.elapsed_s < fault.at_s + RESTART_S for fault in live.faults):
@@ -75,7 +82,10 @@ def phase_of(live: Live | None) -> LabPhase:
 
 
 def room_for(phases: Iterable[LabPhase], cores: float, free_bytes: int, idle_cores: float = 0.0) -> int:
-    """Return how many more labs can start, given the phases of the running labs. If none is running, at least 1."""
+    """Return how many more labs can start, given the phases of the running labs.
+
+    The result is at least 1 if no lab is running.
+    """
     phases = list(phases)
     starting = phases.count(LabPhase.STARTING)
     unreserved = (cores - sum(CORES[phase] for phase in phases)) / CORES[LabPhase.STARTING]
@@ -103,7 +113,7 @@ class LocalLabs:
     Args:
         server: The fork server that starts the runs' processes.
         jobs: A fixed number of concurrent runs, or None to adapt the number.
-        stores: The parent directory of the runs' stores.
+        stores: The directory under which each run stores its results.
     """
 
     def __init__(self, server: ForkServer, jobs: int | None, stores: Path) -> None:
@@ -136,11 +146,12 @@ class LocalLabs:
             # Also hold back a core for a run that started too recently to show in the measured load.
             idle -= needs_core + (time.monotonic() < run.started_s + WINDOW_S)
         room = room_for(phases, self._cores, _capacity.free_bytes(), idle)
-        # A drill can always use a spare lab, because that lab is already running.
+        # A spare lab (one that was kept after its run) is already running, so each one allows another drill to
+        # start.
         return len(phases) + max(room, len(self._spares))
 
     def protect(self, drill_file: str) -> None:
-        """Keep a core free for the fault of a drill that is about to be run."""
+        """Mark a drill that is about to run as CPU-bound, so that a core is kept free until it injects its fault."""
         self._cpu_bound.add(drill_file)
 
     def phase(self, drill_file: str) -> LabPhase | None:
@@ -154,7 +165,9 @@ class LocalLabs:
         return await self._run_in(self._fork(), words, None)
 
     async def run_sharing(self, words: Sequence[str], kind: Hashable, needs_first_primary: bool) -> RunEnd:
-        """Run a drill on a spare lab of an earlier run, or else on a new lab that starts from a saved copy.
+        """Run a drill on a lab that was kept from an earlier run (a spare lab), or else on a new lab.
+
+        New labs of the same ``kind`` share a temporary file with a saved copy of a lab, from which they can start.
 
         If ``jobs`` is 1, the drill gets an ordinary new lab.
 
@@ -184,7 +197,7 @@ class LocalLabs:
         return end
 
     async def close(self) -> None:
-        """Remove the spare labs, and delete the saved copies from which labs start."""
+        """Remove the labs that were kept for reuse, and delete the saved copies from which new labs start."""
         for copy in self._copies.values():
             copy.close()
         while self._spares:
@@ -233,7 +246,7 @@ class LocalLabs:
 
 @contextlib.asynccontextmanager
 async def local_labs(spec: ClusterSpec, jobs: int | None) -> AsyncIterator[Callable[[Path], Executor]]:
-    """Yield a factory that creates an executor, given the directory for the runs' stores.
+    """Yield a factory that creates an executor, given the directory in which the runs store their results.
 
     The fork server is started at once, so that it can import its modules before the first run.
     """
@@ -252,7 +265,7 @@ async def local_labs(spec: ClusterSpec, jobs: int | None) -> AsyncIterator[Calla
 def _phase(folder: Path) -> LabPhase:
     live = _live(folder)
     if live and live.phase == "settling" and any(folder.glob(f"*/{CONNECTIONS_FILE}")):
-        return LabPhase.WATCHING  # a program is running, and its steady state is being observed
+        return LabPhase.WATCHING  # the user's program is being observed before the first fault
     return phase_of(live)
 
 

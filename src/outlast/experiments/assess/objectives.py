@@ -34,7 +34,8 @@ def read_objectives(rto_s: float | None, rpo: str | int | None) -> RecoveryObjec
             key="--rpo",
             hint="use 0 for no loss, 100 for 100 writes, or 5s for the last 5 seconds of writes",
         )
-    if rpo_s == 0:  # a single lost write spans no time, and must not pass as "no loss"
+    # Treat 0 s as 0 writes. A single lost write spans no time, so it would otherwise satisfy an RPO of 0 s.
+    if rpo_s == 0:
         return RecoveryObjectives(rto_s=rto_s, rpo_writes=0)
     return RecoveryObjectives(rto_s=rto_s, rpo_s=rpo_s)
 

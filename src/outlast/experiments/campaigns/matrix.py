@@ -1,9 +1,10 @@
-"""A matrix: a campaign with one cell for each combination of drill, system and profile.
+"""Runs a matrix: a series of runs (a campaign) with one cell for each combination of drill, system and profile.
 
-Each cell's downtime is compared with its manager's outage model. The runs are executed one at a time in this
-process, cell after cell. Each run has its own seed and keeps its store. It gets a fresh lab unless its cell
-names an existing one. A cell that cannot run is skipped, and the reason is recorded. The document is written
-after every cell, so the results so far survive an interruption.
+Each cell's downtime is compared with the downtime that the cluster manager's settings allow (the outage model). The
+runs are executed one at a time in this process, cell after cell. Each run has its own seed and keeps its directory
+of results (its store). It gets a fresh lab unless its cell names an existing one. A cell that cannot run is
+skipped, and the reason is recorded. The file matrix.json is written after every cell, so the results so far survive
+an interruption.
 
     matrix.json  {"format": "outlast-matrix", "version": 1, "document": {
       "matrix": name, "verdict", "complete": whether all cells have finished,
@@ -52,7 +53,10 @@ from outlast.run.prepare import check_fast_forward, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 
 LAB: Final = "lab:"
-"""The prefix that selects a running or attached lab instead of a system. The lab is used unchanged."""
+"""The prefix that marks an entry in a matrix's list of systems as the name of an existing lab.
+
+The lab may be a running lab or an attached cluster. It is used with the settings that it has.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +80,8 @@ class _Cell:
     """One combination of drill, system and profile.
 
     Attributes:
-        request: The equivalent request for ``outlast drill``. Each run replaces its seed.
+        request: The request with which ``outlast drill`` would run this combination. Each run uses a copy with its
+            own seed.
     """
 
     source: str
@@ -103,7 +108,7 @@ class _Cell:
 
 
 class _Matrix(CampaignRows):
-    """The executor and the result store of a matrix's campaign. It saves the matrix after each finished cell."""
+    """Executes the runs of a matrix and collects their results. It saves the matrix after each finished cell."""
 
     places = 1
 
@@ -160,7 +165,7 @@ class _Matrix(CampaignRows):
         return RunEnd(0, cell.runs[-1].to_document())
 
     def add(self, run: CampaignRun) -> None:
-        """Add a row. If it is the last of its cell, show the cell and store the matrix."""
+        """Record the result of a run. If that finishes its cell, show the cell and save the matrix."""
         super().add(run)
         if run.verdict != SKIPPED and run.number + 1 < self.report.runs:
             return
@@ -196,7 +201,8 @@ async def run_matrix(
         for source in plan.systems
         for profile in (plan.profiles[:1] if source.startswith(LAB) else plan.profiles)
     ]
-    # If no system has a drill's target, report a mistake instead of skipping every cell.
+    # If a drill targets something that none of the systems has, raise ConfigError instead of skipping all of that
+    # drill's cells.
     for name in plan.drills:
         _check_some([cell for cell in cells if cell.name == name], check_targets)
     _check_some(cells, check_fast_forward)
@@ -214,7 +220,7 @@ def figure_range(values: Sequence[float]) -> FigureRange | None:
 
 
 def summarise(runs: Sequence[RunReport]) -> CellFigures:
-    """Return the figures of a cell from its runs."""
+    """Return a cell's summary figures, such as downtime and lost writes, computed from its runs."""
     if not runs:
         return CellFigures()
     outages = [run.downtime_s for run in runs if run.downtime_s is not None]

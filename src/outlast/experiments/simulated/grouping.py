@@ -2,7 +2,7 @@
 
 A finding is described by its kind and by each step's target role and effect. The findings are visited from the
 simplest to the most complex, and each joins the first group whose pattern it contains, or else starts a new one.
-This takes O(shapes × groups) comparisons.
+This takes O(shapes × groups) comparisons, where a shape stands for all findings that differ only in timing.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from outlast.experiments.simulated.scenarios import ScenarioSpace
 from outlast.history.assessment import FindingKind
 
 CANDIDATES_MAX: Final = 3
-"""The maximum number of scenarios per group that are minimised, in order to find the most reproducible one."""
+"""How many scenarios of each group are minimised at most, in the search for the most reproducible one."""
 BROAD_FROM_STEPS: Final = 3
 """Scenarios with at least this many steps are compared by broad categories of effect, as few match exactly."""
 
@@ -30,7 +30,8 @@ class _Pattern:
     """A kind of finding, with each step's target role and effect.
 
     Attributes:
-        is_ordered: Whether the order of the effects matters, which it does if one of the steps is an action.
+        is_ordered: Whether the order of the effects matters, which it does if one of the steps is an action, such
+            as a switchover, and not a fault.
     """
 
     kind: FindingKind
@@ -39,10 +40,10 @@ class _Pattern:
 
     @classmethod
     def of(cls, space: ScenarioSpace, tally: ShapeTally, *, broad: bool) -> _Pattern:
-        """Return the pattern of a tally's scenario.
+        """Return the pattern of the scenario that represents ``tally``, a set of findings that differ only in timing.
 
-        Consecutive faults overlap, so their order is ignored. An action keeps its position among the faults,
-        because it can change the nodes' roles.
+        Consecutive faults overlap, so their order is ignored. An action, such as a switchover, keeps its position
+        among the faults, because it can change the nodes' roles.
         """
         steps = tally.first.scenario.steps
         effects: list[tuple[str, str]] = []
@@ -66,8 +67,8 @@ class FindingGroup:
     """A group of equivalent findings, which is reported as one ``Suspect``.
 
     Attributes:
-        shapes: The shapes that match the group's pattern without extra steps, the best first. The first one
-            represents the group.
+        shapes: The findings that match the group's pattern without extra steps. Each entry counts findings that
+            differ only in timing. The entries are sorted best first, and the first represents the group.
         times: How many scenarios had the finding, with or without extra steps.
     """
 
@@ -100,7 +101,11 @@ def _importance(group: FindingGroup) -> tuple[int, bool, int, int, ScenarioShape
 
 
 def _by_shape(tallies: Iterable[ShapeTally]) -> Iterable[ShapeTally]:
-    """Merge the tallies of each shape, keeping the most reproducible finding or else the one with the lowest seed."""
+    """Merge the tallies whose scenarios differ only in timing, and add up their counts.
+
+    Each merged tally keeps the most reproducible finding. Ties go to the finding that was rerun most often, and
+    then to the lowest seed.
+    """
     merged: dict[ScenarioShape, ShapeTally] = {}
     for tally in sorted(tallies, key=lambda tally: (-_share(tally), -tally.first.tried, tally.first.seed)):
         merged.setdefault(tally.shape, replace(tally, times=0)).times += tally.times
@@ -108,7 +113,10 @@ def _by_shape(tallies: Iterable[ShapeTally]) -> Iterable[ShapeTally]:
 
 
 def _preference(tally: ShapeTally) -> tuple[float, bool, float, int]:
-    """Return a sort key: the most reproducible first, then the shortest. Unminimised shapes follow by frequency."""
+    """Return a sort key that puts the most reproducible findings first, and among those the shortest scenario.
+
+    Findings that were not rerun with other seeds come last, with the most frequent first.
+    """
     finding = tally.first
     if not finding.tried:
         return 0.0, True, -tally.times, finding.seed

@@ -1,4 +1,4 @@
-"""Loss: some packets never arrive."""
+"""The ``net_loss`` fault, which drops a percentage of network packets."""
 
 from __future__ import annotations
 

@@ -20,7 +20,8 @@ from outlast.systems.registry import system
 class CrashLoop(OnProcesses, AgentFault):
     """Kills a process repeatedly.
 
-    The fault took effect if the original processes are gone and the agent is running.
+    A helper program on the host, the agent, does the killing. The fault took effect if the original processes are
+    gone and the agent is running.
     """
 
     name = "crash_loop"
@@ -36,11 +37,15 @@ class CrashLoop(OnProcesses, AgentFault):
     )
 
     def words(self, params: Mapping[str, JSON]) -> list[str]:
-        """Return the ``crash_loop`` command, with the interval and the process to kill."""
+        """Return the basic command line of the helper program: ``crash_loop``, the interval and the process to kill."""
         return ["crash_loop", str(number(params, "every_s", 0.1)), str(params["process"])]
 
     def command(self, cluster: Cluster, params: Mapping[str, JSON]) -> list[str]:
-        """Return the agent's command, with the program's pid file (if any) and whether to kill its children too."""
+        """Return the full command line of the agent, the helper program that does the killing.
+
+        Where needed, it includes the pid file of the program to kill, and whether to kill that program's children
+        too.
+        """
         *start, process = self.words(params)
         kind = system(cluster.spec.system)
         program = kind.parent_processes.get(process, process)
@@ -52,7 +57,7 @@ class CrashLoop(OnProcesses, AgentFault):
         return [*start, program, kind.pid_files[program], extent]
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Reject invalid parameters, by trying to build the agent's command."""
+        """Reject invalid parameters, by trying to build the helper program's command line."""
         self.words(params)
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
@@ -69,7 +74,7 @@ class CrashLoop(OnProcesses, AgentFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Record the pids that will be killed first, and choose a random name for the agent."""
+        """Record the pids that will be killed first, and choose a random name for the helper program (agent)."""
         params = {**params, "process": process_name(cluster, targets[0], str(params["process"]))}
         first: dict[str, JSON] = {}
         for target in targets:
@@ -79,7 +84,7 @@ class CrashLoop(OnProcesses, AgentFault):
         )
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Check that the original processes are gone and that the agent is still running."""
+        """Check that the original processes are gone and that the helper program that kills them still runs."""
         for target in injection.targets:
             host = cluster.lab.hosts[target]
             alive = {process.pid for process in await host.processes() if process.state != "Z"}

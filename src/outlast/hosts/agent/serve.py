@@ -1,8 +1,8 @@
 """The host agent: it starts programs, signals them and reports their exits.
 
-The agent is process 1 of a namespace lab, of a host in such a lab, or of a container. It never restarts
-anything: a process that a fault killed stays dead until the system under test, or the healing of the fault,
-starts it again. When the agent exits, the kernel kills every other process in its pid namespace.
+The agent runs as PID 1: in a lab made of Linux namespaces, in each host of such a lab, or in a container. It never
+restarts anything: a process that a fault killed stays dead until the system under test, or the healing of the
+fault, starts it again. When the agent exits, the kernel kills every other process in its pid namespace.
 """
 
 from __future__ import annotations
@@ -175,7 +175,10 @@ class HostAgent:
     def _release(
         self, _message: messages.Message, _fds: list[int], _caller: socket.socket
     ) -> messages.Message:
-        """Stop watching the lifeline pipe, so that the lab outlives the process that created it."""
+        """Let the lab outlive the process that created it.
+
+        This stops watching the lifeline: a pipe whose closing by that process makes the agent exit.
+        """
         if self._lifeline is not None:
             self.server.unwatch(self._lifeline)
             os.close(self._lifeline)
@@ -302,9 +305,8 @@ def _become(start: _Start, fds: list[int], failure: int) -> NoReturn:
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(max(soft, FILES_MAX), hard), hard))
         if not start.module:
             os.closerange(3, pipe)
-            signal.signal(
-                signal.SIGPIPE, signal.SIG_DFL
-            )  # Python ignores SIGPIPE, but other programs expect the default action
+            # Python ignores SIGPIPE, but other programs expect the default action.
+            signal.signal(signal.SIGPIPE, signal.SIG_DFL)
             os.execvpe(argv[0], argv, dict(start.env))
     except OSError as error:
         os.write(pipe, f"{error.errno} {argv[0]}: {error.strerror}".encode())

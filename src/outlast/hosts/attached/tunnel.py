@@ -47,7 +47,10 @@ class Tunnel:
 
     @classmethod
     async def open(cls, name: str, access: MachineAccess) -> Tunnel:
-        """Start the relay on a machine. Raises HostError with the output of ssh or the remote shell."""
+        """Start the tunnel's remote end, relay.py, on a machine.
+
+        If it does not start, this raises HostError with the output of ssh or the remote shell.
+        """
         process = await access.carry(name, relay)
         assert process.stdout is not None and process.stderr is not None
         said = b"no answer"

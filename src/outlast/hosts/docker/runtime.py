@@ -15,7 +15,7 @@ class DockerRuntime:
     """Creates and opens labs of containers. Implements ``outlast.hosts.runtimes.Runtime``."""
 
     def lacks(self, ability: Ability) -> str | None:
-        """Return the reason why containers lack an ability on this machine, or None if they have it."""
+        """Return why containers on this machine lack a feature, such as their own clock, or None if they have it."""
         return abilities.lacks(ability)
 
     async def create(self, folder: Path, plan: LabPlan) -> DockerLab:

@@ -12,7 +12,7 @@ ETCD_FILE: Final = "etcd.env"
 
 
 def config_coverage(spec: ClusterSpec) -> Coverage:
-    """Return which settings ``config_files`` exports: etcd's options, but not the choice of binary."""
+    """Return the cluster settings that ``config_files`` covers: etcd's options, but not the choice of binary."""
     program = chosen_etcd(ETCD.of(spec))
     return Coverage(
         ("etcd",), {} if program == "any" else {f"etcd.{PROGRAM}": "this setting applies only to labs"}

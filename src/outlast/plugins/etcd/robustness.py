@@ -39,8 +39,9 @@ def read_etcd_robustness(path: Path, model: str | None = None) -> Ops:
     """Return the operations of one file, or of all clients in a directory. O(n log n).
 
     Args:
-        model: With ``kv``, the result consists of gets and puts by key, and any other request is an error.
-            Otherwise it consists of requests on a single object, for the ``etcd`` model.
+        model: The model that will check the operations. With ``kv``, each request becomes a get or a put on one
+            key, and a request that cannot be converted is an error. Otherwise, the requests are kept whole, and the
+            ``etcd`` model treats the entire store as a single object.
 
     Raises:
         HistoryError: An operation is invalid. The error names the line.

@@ -1,4 +1,4 @@
-"""The scenarios of ``outlast chaos``. On each system, a scenario draws only the faults that apply there."""
+"""The scenarios of ``outlast chaos``. A scenario chooses only from the faults that the system supports."""
 
 from __future__ import annotations
 

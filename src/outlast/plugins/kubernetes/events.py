@@ -31,8 +31,8 @@ def events_since(
     Args:
         items: The Events, as the API server lists them.
         names: The display name of each object of interest, by ``Kind/name``.
-        since_ns: The earliest monotonic time. An Event that began earlier and then recurred gets the time of
-            its last occurrence.
+        since_ns: The monotonic time from which Events are wanted. An Event that began earlier and recurred since
+            then gets the time of its last occurrence.
         ahead_ns: The cluster's clock minus this machine's monotonic clock.
         secrets: Strings to redact.
     """

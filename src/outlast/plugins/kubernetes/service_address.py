@@ -11,7 +11,7 @@ _HINT: Final = "correct kubernetes.service in the cluster file, or remove it so 
 
 
 async def service_address(kubectl: Kubectl, name: str, port: int) -> str:
-    """Return an address that stays the same when the primary moves. Raises UnavailableError."""
+    """Return a Service's IP address, which stays the same when the primary moves. Raises UnavailableError."""
     what = f"the Service {kubectl.namespace}/{name}"
     service = await kubectl.find("service", name)
     if service is None:
@@ -24,7 +24,8 @@ async def service_address(kubectl: Kubectl, name: str, port: int) -> str:
         )
     if (address := service["spec"].get("clusterIP", "None")) != "None":
         return str(address)
-    # Crunchy's primary Service is headless, and its one endpoint is the address of another Service.
+    # Crunchy's primary Service is headless, so it has no cluster IP. Its only endpoint is the cluster IP of another
+    # Service, and that address is stable.
     subsets = (await kubectl.find("endpoints", name) or {}).get("subsets") or ()
     addresses = [address["ip"] for subset in subsets for address in subset.get("addresses") or ()]
     if len(addresses) == 1 and any(

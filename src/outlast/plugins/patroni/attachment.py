@@ -81,7 +81,9 @@ class PatroniAttachment(SwitchoverAttachment):
         scope = str(names.get("scope") or cluster.field("scope") or "")
         system_id = str(own.field("database_system_identifier") or "")
         found.members = [replace(member, scope=scope, system_id=system_id) for member in found.members]
-        if url.startswith(HTTPS):  # A proxy may terminate TLS. The password must not bypass it in clear text.
+        # If a proxy terminates TLS, the members may advertise plain HTTP URLs. Drop those URLs, so that the password
+        # is never sent in clear text.
+        if url.startswith(HTTPS):
             found.members = [
                 member if member.api.startswith(HTTPS) else replace(member, api="")
                 for member in found.members
@@ -172,14 +174,15 @@ class PatroniManager:
 
     Args:
         urls: The REST API URL of each node.
-        system_id: The cluster's PostgreSQL system identifier, or "" during discovery. Seen from this machine,
-            an address that Patroni reported may lead to a different cluster. An API that does not report this
-            identifier is not trusted, and receives neither a switchover request nor a password.
+        system_id: The cluster's PostgreSQL system identifier, or "" during discovery. It is checked because, from
+            this machine, an address that Patroni reported may lead to a different cluster. An API that does not
+            report this identifier is not trusted, and receives neither a switchover request nor a password.
         project: The Compose project whose containers supply the password if the environment has none.
-        scope: The pinned cluster name, or "". It distinguishes the cluster from a clone, which has the same
-            system identifier.
+        scope: The Patroni scope (cluster name) that the API must report, or "". It distinguishes the cluster from a
+            clone, which has the same system identifier.
         tls: The certificate files for https URLs.
-        secrets: Used instead of ``tls``. It also supplies the password if the environment has none.
+        secrets: A source of credentials. If it provides a TLS context, that context is used instead of ``tls``. It
+            also supplies the password if neither the environment nor ``project`` has one.
     """
 
     checks_lag = True
@@ -305,8 +308,8 @@ class PatroniManager:
     async def eligibility(self, nodes: Sequence[AttachedNode]) -> Eligibility:
         """Return the nodes that Patroni would not promote.
 
-        With quorum commit, a node that is not in the /sync key can win only with the votes of those that are,
-        so it does not count as a candidate. Source: Patroni's ``Ha.is_healthiest_node``.
+        With quorum commit, a node that is not listed in the DCS's /sync key can win the leader race only with the
+        votes of the listed nodes, so it does not count as a candidate. Source: Patroni's ``Ha.is_healthiest_node``.
         """
         config = await self.ask("/config")
         listed = members(await self.ask("/cluster"))
@@ -410,7 +413,7 @@ def _member_name(
 
 
 def _describes(status: http.Answer, name: str, member: Mapping[str, object]) -> bool:
-    """Return whether a GET /patroni response came from member ``name``. A proxy may route it elsewhere."""
+    """Return whether a GET /patroni response came from member ``name``, and not from another member behind a proxy."""
     if own := _own(status, "name"):
         return own == name
     # Older versions do not report their name.

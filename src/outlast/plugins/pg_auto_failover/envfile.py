@@ -85,8 +85,8 @@ class EnvSettings:
             # Imported here, because loading a cluster file must not import the database driver.
             from outlast.plugins.pg_auto_failover.settings import health_check_rules
 
-            # The user's pg_hba rules precede the lab's rules. Put the health check's rules first, because the
-            # new line would otherwise admit that role, whose password is public.
+            # The user's pg_hba rules precede the lab's rules. Repeat the rules for the monitor's health check role
+            # before the new line. Otherwise, the new line would admit that role, whose password is public.
             guard = health_check_rules(spec) if spec.system == "pg_auto_failover" else []
             line = f"host all all {self.pg_hba_cidr} scram-sha-256"
             postgresql = replace(POSTGRESQL.of(spec), pg_hba=(*POSTGRESQL.of(spec).pg_hba, *guard, line))

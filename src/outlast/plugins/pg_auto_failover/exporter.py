@@ -1,4 +1,4 @@
-"""The exporter's probe for pg_auto_failover, which reads the monitor's table of nodes.
+"""Supplies the metrics exporter with pg_auto_failover's node states, which it reads from the monitor's node table.
 
 The states are those of pg_auto_failover's "Failover State Machine". Outlast defines their numeric codes.
 """

@@ -60,7 +60,11 @@ class PgpoolCluster(BalancedServers):
         await asyncio.gather(*(process.start() for process in ran))
 
     async def set_parameters(self, parameters: Mapping[str, str]) -> None:
-        """Apply the parameters. The agents get them first, because an agent may rebuild its server at any time."""
+        """Apply PostgreSQL parameters to the servers.
+
+        The configuration of Outlast's agent on each node is updated first, because an agent may rebuild its server
+        at any time and must then use the new values.
+        """
         self.spec = with_parameters(self.spec, parameters)
         await self.write_files()
         await super().set_parameters(parameters)
@@ -80,7 +84,7 @@ class PgpoolCluster(BalancedServers):
             await self._tell(self.spec)
 
     async def _tell(self, spec: ClusterSpec) -> None:
-        """Write the balancers' configuration for ``spec``, and reload those that are running."""
+        """Write the Pgpool-II configuration for ``spec``, and reload the Pgpool-II instances that are running."""
         await self.balancers.configure(spec, self.credentials)
         await self.balancers.reload()
 
@@ -94,7 +98,7 @@ class PgpoolCluster(BalancedServers):
             await self._until_attached(node)
 
     async def reseed(self, node: str) -> None:
-        """Reseed a standby, which is detached while its data is copied."""
+        """Replace a standby's data with a copy of the primary's. It is detached from Pgpool-II in the meantime."""
         numbered = node in settings.node_ids(self.spec)
         if numbered and node not in (await self.primary(), self.leadership.read().primary):
             await self._detach(node)

@@ -39,7 +39,10 @@ from outlast.systems import operator_log
 from outlast.units import parse_lsn
 
 TARGET: Final = "target"
-"""A file that exists while Outlast requests a failover. It names the target, or is empty for the best standby."""
+"""A file that exists while Outlast requests a failover.
+
+It holds the name of the standby to promote, or is empty if the failover command should choose the best one.
+"""
 LOG: Final = "log/failover.log"
 STATUS: Final = "pgpool_status"
 """Pgpool-II's status file, with one line per backend. Pgpool-II writes it before it runs a command."""
@@ -128,7 +131,8 @@ class Commands:
         ranks, target = dict(old.successors), ""
         try:
             if self._tell(old, {"do": "fence"}, FENCE_TIMEOUT_S)["was_running"] and new_main in self._nodes:
-                # a healthy primary implies pcp_promote_node, whose target is probably new_main
+                # If the primary was still running, the failover was requested with pcp_promote_node, and the
+                # requested node is probably new_main.
                 target = self._nodes[new_main].name
             say(f"{old.name} is fenced")
         except (CommandError, OSError) as error:
@@ -170,9 +174,12 @@ class Commands:
             )
 
     def _wait_out_lease(self, old: CommandNode, term: int) -> None:
-        """Stop the renewal of an unreachable primary's lease, and wait until the lease has expired.
+        """Fence an unreachable primary: stop renewing its lease, and wait until the lease has expired.
 
-        Raises CommandError unless a majority of the balancers agree to stop renewing it.
+        The lease is Outlast's addition (see ``lease.py``). The primary is killed unless a majority of the Pgpool-II
+        instances keep renewing it.
+
+        Raises CommandError unless a majority of the instances agree to stop renewing it.
         """
         lease.withhold(self._folder, term)
         order = {"do": "withhold", "term": term}
@@ -203,7 +210,7 @@ class Commands:
         say(f"{self._nodes[failed].name}, a standby, is detached; no promotion is needed")
 
     def promote(self, failed: int, new_main: int, old_primary: int) -> None:
-        """Promote backend ``new_main``, without fencing, choosing the best standby or updating the record."""
+        """Promote backend ``new_main``, without fencing, choosing the best standby or recording the new primary."""
         if failed == old_primary and self._allows("failover_script"):
             order = {"do": "promote", "old": self._nodes[failed].address}
             with operator_log.recording(self._folder, "failover_script", self._nodes[failed].name) as steps:
@@ -255,7 +262,7 @@ class Commands:
         say(f"{address} was reseeded from {primary} and is streaming")
 
     def move_address(self, what: str, address: str) -> None:
-        """Ask this balancer's agent to add, remove or announce the virtual IP. Raises CommandError on failure."""
+        """Ask Outlast's agent on this host to add, remove or announce the virtual IP. Raises CommandError."""
         agent_protocol.tell(self._folder, self._address, {"do": what, "address": address}, STATE_TIMEOUT_S)
 
     def _wait_for(self, node: CommandNode, primary: CommandNode) -> None:
@@ -269,7 +276,8 @@ class Commands:
             ):
                 return
             both = (*record.waits_for, node.name)
-            self._write(replace(record, waits_for=both))  # the record must include every synchronous standby
+            # Record the standby first, because the stored list must include every synchronous standby.
+            self._write(replace(record, waits_for=both))
             self._tell(
                 primary,
                 {
@@ -302,12 +310,16 @@ class Commands:
         return next(node for node in self._nodes.values() if node.name == name)
 
     def _tell(self, node: CommandNode, order: Mapping[str, object], timeout_s: float) -> Mapping[str, Any]:
-        """Send a request to a node's agent and return the response. Raises CommandError or OSError."""
+        """Send a request to Outlast's agent on a node, and return the response. Raises CommandError or OSError."""
         return agent_protocol.tell(self._folder, node.address, order, timeout_s)
 
     @contextlib.contextmanager
     def _record(self) -> Iterator[Record]:
-        """Hold the leadership lock, and yield the newest record among this balancer and its reachable peers."""
+        """Hold the lock against concurrent failovers, and yield the record of the primary and its synchronous standbys.
+
+        Each Pgpool-II host keeps a copy of that record. This yields the newest copy among this host and its
+        reachable peers.
+        """
         with (self._folder / "leadership.lock").open("w") as file:
             self._lock(file.fileno())
             # Keep only the peers that responded, so that an unreachable peer causes just one timeout.

@@ -56,7 +56,7 @@ PGPOOL: Final = DefaultsTable(
 
 
 def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
-    """Return the settings of the first Pgpool-II and of the servers."""
+    """Return the settings with which a lab runs its first Pgpool-II instance and its PostgreSQL servers."""
     conf = settings.pgpool_conf(spec, settings.balancers(spec)[0], watchdog=settings.uses_watchdog(spec))
     stated = {*section.PGPOOL.of(spec), "use_watchdog"}
     return [RenderedSettings(PGPOOL, assignments(conf), stated), *servers.rendered(spec, major)]

@@ -1,15 +1,16 @@
-"""A lease that fences a primary that the failover command cannot reach.
+"""A lease that Outlast adds to Pgpool-II, to fence a primary that the failover command cannot reach.
 
-The primary runs only while a majority of the balancers renew its lease:
+Outlast runs an agent on each server and on each Pgpool-II host (balancer). The primary runs only while a majority
+of the balancers renew its lease:
 
-- The primary's agent sends ``renew`` to each balancer's agent, which grants it while its leadership record
-  names that node.
+- The primary's agent sends ``renew`` to each balancer's agent, which grants it as long as that node is the primary
+  on record there.
 - The failover command sends ``withhold`` to the balancers. Once a majority has agreed, it waits for a full
   lease period, and only then chooses a new primary.
 
-Any two majorities share a balancer, so no renewal can succeed after the ``withhold``. The agent measures the
-lease from the time of its request, and kills its server before the lease expires. The fence fails if that
-agent is dead or frozen.
+Any two majorities share a balancer, so no renewal can succeed after the ``withhold``. The primary's agent measures
+the lease from the time of its request, and kills its server before the lease expires. The fence fails if that agent
+is dead or frozen.
 
 Source: Gray and Cheriton, "Leases", 1989.
 """
@@ -39,13 +40,17 @@ After that, the failover counts as abandoned, and the old primary's lease can be
 
 
 def withhold(folder: Path, term: int) -> None:
-    """Stop this balancer from renewing the lease of ``term`` during a failover. The decision survives a restart."""
+    """Stop this Pgpool-II host from renewing the old primary's lease during a failover.
+
+    ``term`` identifies the old primary: it is a counter that increases with each change of primary. The decision is
+    written to disk, so it survives a restart.
+    """
     until = time.time() + agent_protocol.read_config(folder)["lease_s"] + WITHHELD_S
     write_atomic(folder / WITHHELD, json.dumps({"term": term, "until": until}), synced=True)
 
 
 def grants(folder: Path, node: str) -> bool:
-    """Return whether the balancer whose directory is ``folder`` would renew the node's lease now."""
+    """Return whether the Pgpool-II host whose directory is ``folder`` would renew the lease of ``node`` now."""
     record = Leadership(folder).read()
     try:
         withheld = json.loads((folder / WITHHELD).read_text())
@@ -55,7 +60,10 @@ def grants(folder: Path, node: str) -> bool:
 
 
 async def is_renewed(folder: Path) -> bool:
-    """Request a renewal from all balancers. Return whether a majority grants it within ``ANSWER_TIMEOUT_S``."""
+    """Ask all Pgpool-II hosts to renew this primary's lease.
+
+    Return whether a majority grants the renewal within ``ANSWER_TIMEOUT_S``.
+    """
     config = agent_protocol.read_config(folder)
     order = {"do": "renew", "node": folder.name}
     asked = [

@@ -77,7 +77,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
         }
 
     def program_defaults(self) -> ProgramDefaults:
-        """Return the same defaults as for plain streaming replication, whose servers this system uses."""
+        """Return the defaults of the streaming replication system, because the PostgreSQL servers are the same."""
         return StreamingSystem().program_defaults()
 
     def illegal(self, spec: ClusterSpec) -> str | None:
@@ -111,7 +111,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
         return PgpoolCluster(lab, spec, passwords)
 
     def target_hosts(self, spec: ClusterSpec, target: str) -> tuple[str, ...]:
-        """Return the balancers if ``target`` refers to a watchdog member and the cluster has a watchdog."""
+        """Return the Pgpool-II hosts if ``target`` refers to a watchdog member and the cluster has a watchdog."""
         has_target = target in self.target_needs and spec.virtual_address()
         return tuple(balancer.name for balancer in settings.balancers(spec)) if has_target else ()
 
@@ -163,7 +163,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
         return cluster
 
     async def complete(self, cluster: ReplicationCluster, progress: Progress) -> None:
-        """Wait until every standby is streaming and attached, and the watchdog and the REST API are ready."""
+        """Wait until every standby is streaming and attached to Pgpool-II, and the watchdog and REST API are ready."""
         await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
         if isinstance(cluster, PgpoolCluster) and rest.unavailable() is None:
             for host in cluster.balancers.hosts:

@@ -17,7 +17,7 @@ class ReplicationMode:
     """The synchronous replication of a cluster.
 
     Attributes:
-        is_synchronous: Whether the primary names synchronous standbys.
+        is_synchronous: Whether the primary is configured to have synchronous standbys.
         is_quorum: Whether any of the listed standbys may confirm a commit (quorum commit).
         is_strict: Whether commits block when fewer than ``fewest`` standbys are left.
         count: How many standbys must confirm a commit.

@@ -1,12 +1,12 @@
-"""The simulated operator of a drill. It probes the cluster at a fixed interval and repairs lasting failures.
+"""A simulated human operator. It probes the cluster at a fixed interval and repairs lasting failures.
 
 Plain streaming replication has no automatic failover, so a human must notice a dead primary and act. In a
 drill, this module stands in for that human. It probes and acts through each host's console, as if it had a
 management network, so network faults in the lab do not affect it. ``OperatorPace`` sets its reaction time.
 
-The operator fails over when several consecutive probes show that the primary accepts no writes, or that
-standbys are running but none is streaming. It also removes standbys that stop streaming from the synchronous
-standbys and adds them back later, and it restarts a stopped server as a standby once that server's host can
+The operator fails over when several consecutive probes show that the primary accepts no writes, or that standbys
+are running but none is streaming. It also removes a standby from the synchronous standbys when it stops streaming,
+and adds it back when it resumes. Finally, it restarts a stopped server as a standby once that server's host can
 reach the primary.
 """
 
@@ -29,7 +29,7 @@ TOLD_S: Final = 5.0
 
 
 class Operator:
-    """The simulated operator of one cluster. It reports each action to the ``say`` callback."""
+    """The simulated human operator of one cluster. It reports each action to the ``say`` callback."""
 
     def __init__(self, cluster: ReplicationCluster, say: Callable[[str], None]) -> None:
         self._cluster = cluster
@@ -80,9 +80,8 @@ class Operator:
             node = await failover.failover(cluster, None, comes_back=False, seen=record)
             outcome = f"fenced {record.primary}, promoted {node} and pointed the standbys at it"
         finally:
-            if (
-                node != record.primary or sign != self._failed_on
-            ):  # record a refused failover only once, although every probe retries it
+            # Record a refused failover only once, although every probe retries it.
+            if node != record.primary or sign != self._failed_on:
                 operator_log.record(cluster.lab.folder, "failover", node, f"{outcome} ({sign})", at_ns)
             self._failed_on = sign if node == record.primary else ""
 

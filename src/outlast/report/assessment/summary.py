@@ -36,7 +36,7 @@ _ENDED_EARLY: Final = {
 
 
 def answer(assessment: Assessment) -> str:
-    """Return the result in a sentence or two. If only some failures were selected, begin with that limitation."""
+    """Return the assessment's result in a few sentences. If only some failure scenarios were selected, say so first."""
     if not assessment.not_selected:
         return _result(assessment)
     if not assessment.only:
@@ -113,7 +113,7 @@ def _survival(assessment: Assessment) -> Iterator[str]:
         qualifiers.append("data loss that your RPO accepts")
     qualifier = listed([words for words in qualifiers if words])
     yield f"{text}, with {qualifier}" if qualifier else text
-    # this occurs only in assessments that older versions of Outlast stored
+    # An accepted finding of this kind occurs only in assessments that older versions of Outlast stored.
     if any(map(is_intended_wait, allowed)):
         yield "by design, writes stop while the primary cannot reach a standby"
     longest_s = longest_judged_s(survived)
@@ -147,7 +147,7 @@ def _what_happened(finding: AssessedFinding) -> str:
 
 
 def _fix_passed_selection(assessment: Assessment) -> bool:
-    """Return whether each failure that ``--only`` selects has passed with the recommended change."""
+    """Return whether each failure scenario that ``--only`` selects has passed with the recommended change."""
     after = assessment.tested_with_fix
     is_complete = {failure.name for failure in after} >= set(assessment.only)
     return bool(assessment.only) and is_complete and not any(failure.fails_with for failure in after)
@@ -197,7 +197,7 @@ def untested_by_reason(assessment: Assessment) -> dict[str, list[str]]:
 
 
 def simulation_note(assessment: Assessment) -> str:
-    """Return a note on how many scenarios were simulated, which adds that they do not affect the verdict."""
+    """Return a note that says how many scenarios were simulated, and that they do not affect the verdict."""
     effort = assessment.simulated
     if effort is None or not effort.scenarios:
         return "Nothing was simulated."

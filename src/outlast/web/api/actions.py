@@ -1,4 +1,4 @@
-"""Handles action requests, by either previewing the action or starting it as a job."""
+"""Handles web requests for actions such as a switchover, by previewing the action or starting it as a job."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def _hub_of(request: Request) -> Hub:
 
 
 HubDependency: TypeAlias = Annotated[Hub, Depends(_hub_of)]
-"""A route argument that receives the application's hub."""
+"""The type of a FastAPI route argument that receives the ``Hub``, the web server's shared state."""
 
 
 async def start(hub: Hub, intent: Intent, preview: bool) -> JSONResponse:

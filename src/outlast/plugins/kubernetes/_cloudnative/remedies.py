@@ -1,4 +1,4 @@
-"""The changes to a CloudNativePG Cluster that may remove a finding."""
+"""The changes to a CloudNativePG Cluster resource that may fix a problem found by an assessment."""
 
 from __future__ import annotations
 
@@ -41,7 +41,10 @@ _MORE_INSTANCES: Final = "Each further instance needs its own pod and volume."
 
 
 def remedies(settings: ClusterSettings, symptom: ObservedSymptom) -> list[Remedy]:
-    """Return the remedies for a symptom, smallest first. Settings that already have the value are left out."""
+    """Return the remedies for a symptom, with the smallest change first.
+
+    Each remedy omits the settings that already have the proposed value.
+    """
     if symptom.kind is FindingKind.LOST_WRITES:
         offered = list(_durable(settings))
     elif symptom.kind is FindingKind.TWO_WRITERS:
@@ -64,7 +67,7 @@ def _durable(settings: ClusterSettings) -> Iterator[Remedy]:
         keys.SYNC_METHOD: settings[keys.SYNC_METHOD] or "any",
         keys.SYNC_NUMBER: number,
         keys.DURABILITY: "required",
-        keys.MIN_SYNC: 0,  # the operator rejects these two beside the newer settings
+        keys.MIN_SYNC: 0,  # the operator rejects MIN_SYNC and MAX_SYNC together with the settings above
         keys.MAX_SYNC: 0,
     }
     if str(settings[keys.COMMIT]).lower() in ("off", "false", "no", "0", "local"):
@@ -101,6 +104,6 @@ def _faster(settings: ClusterSettings, symptom: ObservedSymptom) -> Iterator[Rem
 
 
 def _with_early_eviction(tolerations: Sequence[Mapping[str, object]]) -> list[Mapping[str, object]]:
-    """Replace the toleration of an unreachable node, or add one at the end."""
+    """Return the tolerations with ``_EVICT_SOONER`` in place of the entry for unreachable nodes, or else appended."""
     changed = [_EVICT_SOONER if entry.get("key") == _EVICT_SOONER["key"] else entry for entry in tolerations]
     return changed if _EVICT_SOONER in changed else [*changed, _EVICT_SOONER]

@@ -20,7 +20,10 @@ if TYPE_CHECKING:
 
 
 async def pooler_pods(cluster: KubernetesCluster) -> list[Pod]:
-    """Return the pods of a Deployment behind the clients' Service. Raises KubectlError."""
+    """Return the pooler's pods: the pods behind the clients' Service that belong to a Deployment.
+
+    Raises KubectlError.
+    """
     if not cluster.section.service or cluster.attached.clients:
         return []
     selector = dig(await cluster.kubectl.get("service", cluster.section.service), "spec.selector")
@@ -40,7 +43,7 @@ class PoolerDelete(KubernetesFault):
     _targets_hosts = False
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
-        """Refuse before the workload starts if the clients use no pooler."""
+        """Raise UnavailableError before the workload starts if the clients' Service has no ready pooler pod."""
         await self.prepare(cluster, (), params, random.Random(0))
 
     async def prepare(
@@ -64,10 +67,10 @@ class PoolerDelete(KubernetesFault):
         await delete(in_kubernetes(cluster).kubectl, victim, force=True)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Verify that the pod is gone. Its kubelet kills it within two seconds."""
+        """Verify that the pod is gone from the API server. The kubelet then kills its containers within two seconds."""
         (name,) = injection.targets
         is_gone = await in_kubernetes(cluster).kubectl.find("pod", name) is None
         return Effect(is_gone, f"the pod {name} {'is gone' if is_gone else 'still exists'}")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Do nothing: whether the pod is replaced is what the run tests."""
+        """Do nothing, because the run tests whether Kubernetes replaces the pod."""

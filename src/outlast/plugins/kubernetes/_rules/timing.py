@@ -1,4 +1,4 @@
-"""Rules for how long an operator waits, and for whether an isolated primary stops in time."""
+"""Review rules for how long a Kubernetes operator waits to fail over, and whether an isolated primary stops in time."""
 
 from __future__ import annotations
 
@@ -75,7 +75,8 @@ def check_patroni_timing(cluster: OperatedCluster) -> Iterator[Problem]:
 def check_failover_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
     """Report a failover that can take longer than the RTO.
 
-    It is an error only if even the fastest failover is too slow, regardless of Kubernetes's own timeouts.
+    The failover time is a range, because it depends on how soon the failure is noticed. The problem is an error
+    only if even the shortest time in that range reaches the RTO.
     """
     if cluster.rto_s is None or not cluster.has_standbys:
         return
@@ -130,7 +131,8 @@ def check_failover_delay(cluster: OperatedCluster) -> Iterator[Problem]:
 def check_shutdown_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
     """Report a smart shutdown (180 s by default) that makes deleting the primary's pod exceed the RTO.
 
-    The downtime is the shutdown plus a failover, without the time that Kubernetes needs to notice a lost node.
+    The downtime is the shutdown time plus the failover time. The waits for detecting a lost node are left out of
+    the failover time, because the node stays up when a pod is deleted.
     """
     if not isinstance(cluster, CloudNativeCluster) or cluster.rto_s is None:
         return
@@ -173,7 +175,10 @@ def check_shutdown_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_stall_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report that a stalled primary is waited for beyond the RTO. The defaults favour durability over availability."""
+    """Report that the wait for a primary that is slow to stop or to recover can exceed the RTO.
+
+    The default waits are long, because they favour durability over availability.
+    """
     if cluster.rto_s is None or not cluster.has_standbys:
         return
     if (wait := cluster.stalled_primary_wait) and wait.value > cluster.rto_s:

@@ -1,4 +1,4 @@
-"""Rules for whether a failover under Patroni keeps every commit."""
+"""Review rules that check whether a failover under Patroni keeps every commit."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def _is_meant_to_be_asynchronous(dynamic: PatroniDynamicConfig) -> bool:
 
 
 def _has_spare_standby(deployment: Deployment) -> bool:
-    """Return whether strict mode certainly survives the loss of one node."""
+    """Return whether writes certainly continue under ``synchronous_mode_strict`` after one node is lost."""
     barred = sum(bool(node.local.barring_tag("sync")) for node in deployment.patroni.nodes)
     return max(deployment.node_count, len(deployment.patroni.nodes)) - barred > 2
 
@@ -170,7 +170,7 @@ def check_strict(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_quorum(deployment: Deployment) -> Iterator[Problem]:
-    """Report quorum commit. The drills that the rule names show how it can lose writes."""
+    """Report quorum commit, which can lose writes. The drills listed in ``consequence`` above demonstrate this."""
     for dynamic in deployment.patroni.reviewed_dynamics:
         if dynamic.is_quorum:
             yield Problem(dynamic.settings["synchronous_mode"])
@@ -238,7 +238,7 @@ def check_sync_count(deployment: Deployment) -> Iterator[Problem]:
 def check_spare_standby(deployment: Deployment) -> Iterator[Problem]:
     """Report strict mode with only one standby that can be synchronous.
 
-    The finding is uncertain, because the user may have chosen durability over availability.
+    The problem is marked as not certain, because the user may have chosen durability over availability.
     """
     for node, standbys in _synchronous_nodes(deployment):
         if standbys == 1 and node.dynamic.is_strict:

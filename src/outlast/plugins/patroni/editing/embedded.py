@@ -1,4 +1,4 @@
-"""Changes a patroni.yml that a Compose file holds as a block of text, in a variable or under ``configs``."""
+"""Edits a patroni.yml that is embedded in a Compose file, in an environment variable or under ``configs``."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class EmbeddedEditor(ConfigEditor):
         }
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
-        """Return the rollout steps. A change outside the dynamic configuration needs new containers."""
+        """Return the rollout steps. Changes outside Patroni's dynamic configuration need new containers."""
         blocks = [
             Source(source.file, dedent(block[3]))
             for source in sources

@@ -66,7 +66,7 @@ class PatroniImporter:
         return "services" not in top and ("scope" in top or len(sections) > 1 or seeds_dcs)
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Import one node and its cluster-wide settings, or a dynamic configuration if the file holds one."""
+        """Import one node and the cluster-wide settings, or Patroni's dynamic configuration if the file holds that."""
         document = last_key_wins(source, draft)
         if is_dynamic_config(document.data):
             read_live_config(document, source.file, draft)

@@ -40,7 +40,10 @@ class PatroniScript:
         self._rows = 0
 
     async def sees(self, claim: str, look: Callable[[], Awaitable[object]], wanted: object) -> None:
-        """Poll ``look`` for up to twice the ttl until it returns ``wanted``, then record ``claim`` as a finding."""
+        """Poll ``look`` until it returns ``wanted``, and then record ``claim`` as a passed finding.
+
+        The timeout is twice Patroni's ``ttl``.
+        """
 
         async def unmet() -> str:
             try:
@@ -80,7 +83,7 @@ class PatroniScript:
         await self.leads(node, for_s=LOOPS * timing(self.cluster.spec).loop_wait)
 
     async def is_not_promoted(self, node: str) -> None:
-        """Wait until the leader key is free and a node runs as a standby, then check that no node is promoted."""
+        """Wait until the leader key is free and ``node`` is a standby, then check that no node is promoted."""
         await self.sees("no node holds the leader key", self.cluster.leader_record, None)
         await self.answers(f"{node} is a standby", node, IS_STANDBY, True)
         await self.keeps_leading(None)
@@ -154,9 +157,11 @@ ONLY_B_SYNC: Final = tagged("", "nosync: true")
 def check(
     steps: Callable[[PatroniScript], Awaitable[None]], *settings: str, needs: Sequence[PatroniFeature] = ()
 ) -> SuiteCheck:
-    """Build a check that runs ``steps`` on a fresh cluster, and takes its name and title from that function.
+    """Build a check that runs ``steps`` on a fresh cluster.
 
-    The check is skipped if Patroni lacks a feature in ``needs``, or one that ``settings`` require.
+    The check's name and title are the name and the docstring of ``steps``.
+
+    The check is skipped if Patroni lacks a feature in ``needs``, or a feature that ``settings`` require.
     """
 
     def require_patroni(spec: ClusterSpec) -> None:

@@ -1,4 +1,4 @@
-"""Parses a ``.pgaf`` file into the members of its cluster and its steps, in execution order."""
+"""Parses a ``.pgaf`` file, a pg_auto_failover test specification, into cluster members and ordered test steps."""
 
 from __future__ import annotations
 
@@ -57,7 +57,8 @@ class StateGoal:
     """A state that a node must reach.
 
     Attributes:
-        assigned: Whether it is enough that the monitor has assigned the state.
+        assigned: True if the goal is met once the monitor has assigned the state, even if the node has not reached
+            it yet.
     """
 
     node: str

@@ -114,7 +114,8 @@ class HttpClient:
     """Sends the configured requests round-robin, from the time when their ports are open until ``stop`` is called.
 
     Args:
-        config: Provides the name of the recording and its first logical client number.
+        config: Specifies where the requests are recorded, and the first client number to use for them in the
+            history.
         rate_per_s: How many times per second each request is sent.
         variables: The values for ``$NAME`` in headers and bodies.
     """
@@ -179,7 +180,7 @@ class HttpClient:
         ).start()
 
     def _collect(self, until_ns: int) -> None:
-        """Wait until ``until_ns`` at most for a response, and then record all responses and timeouts."""
+        """Wait for a response, but not past ``until_ns``. Then record all responses and timeouts that have occurred."""
         until_ns = min([until_ns, *(exchange.deadline_ns for exchange in self._waiting)])
         with contextlib.suppress(queue.Empty):
             self._complete(*self._answers.get(timeout=max(0, until_ns - now_ns()) / NS_PER_S))

@@ -20,19 +20,26 @@ from outlast.workloads.config import WorkerConfig
 
 
 def attempts(ops: Ops, config: WorkerConfig) -> Mask:
-    """Return a mask of the operations that the program announced with an ``invoke`` line, and of the HTTP requests."""
+    """Return a mask of the attempts whose start was recorded.
+
+    These are the operations that the user's program announced by printing an ``invoke`` line, and the HTTP requests
+    that Outlast sent to the program.
+    """
     return ops.f_is(config.workload) & ((ops.process - config.first_process) % CLIENTS < OPEN_MAX)
 
 
 def own_attempts(ops: Ops, config: WorkerConfig) -> Mask:
-    """Return a mask of the operations that the program announced itself, which excludes Outlast's HTTP requests."""
+    """Return a mask of the operations that the program announced by printing ``invoke``, without the HTTP requests."""
     return attempts(ops, config) & ~http_ops(ops, config.workload)
 
 
 def with_commits(
     history: History, config: WorkerConfig, record: ProgramRecord, measured: Measured
 ) -> History:
-    """Return the history with one operation for each commit. The final read lists those that survived."""
+    """Return the history with one operation added for each of the program's commits that was seen on the servers.
+
+    The commits that survived are also added to the history's final read, which lists the data present at the end.
+    """
     ops, function = history.ops, commit_function(config.workload)
     own = [
         transaction
@@ -50,7 +57,8 @@ def with_commits(
     if invoked.any() or (
         not reports and sum(transaction.began_ns > history.start_ns for transaction in own) > 1
     ):
-        # Output lines that merely start with "ok" count only if there is no better evidence.
+        # Drop the operations that were inferred only from an output line that starts with "ok". Announced attempts
+        # or observed commits are better evidence, and this run has them.
         kept &= invoked | ~ops.f_is(config.workload)
     record = replace(
         record,
@@ -71,7 +79,8 @@ def with_commits(
     is_open = (
         measured.gaps or measured.unrecorded or any(_error(transaction) == UNCERTAIN for transaction in own)
     )
-    # The stored_ids query may cover only some of the program's tables.
+    # Comparing IDs does not settle whether every uncertain commit survived, because the user's stored_ids query may
+    # cover only some of the program's tables.
     if is_open and record.ids and record.ids.acked:
         record = replace(
             record, unchecked=(*record.unchecked, "uncertain commits that stored_ids does not cover")

@@ -1,4 +1,4 @@
-"""Runs a drill's own queries, as the application's user and in read-only transactions."""
+"""Runs the SQL queries that a drill file defines to check a user's program, read-only and as the application's user."""
 
 from __future__ import annotations
 
@@ -35,7 +35,8 @@ async def _column(cluster: Cluster, node: str, query: str, limit: str = "ALL") -
     try:
         await within(connection, connection.execute("BEGIN READ ONLY"), timeout_s)
         wrapped = f"SELECT first::text, q.* FROM ({query.strip().rstrip(';')}\n) q(first) LIMIT {limit}"
-        # Binary results need the extended protocol, which refuses a second statement.
+        # Requesting binary results forces the extended protocol, which rejects a query that contains a second
+        # statement.
         cursor = await within(connection, connection.execute(wrapped.encode(), binary=True), timeout_s)
         if (columns := len(cursor.description or ()) - 1) != 1:
             raise psycopg.errors.SyntaxError(f"it must return one column, not {columns}")
@@ -64,7 +65,7 @@ async def check_queries(cluster: Cluster, node: str, workload: str, settings: Pr
 
 
 async def compare_ids(cluster: Cluster, node: str, query: str, acked: Collection[str]) -> IdComparison:
-    """Compare the stored IDs with those that the program reported as acknowledged."""
+    """Compare the IDs that ``query`` returns with the IDs that the user's program reported as acknowledged."""
     try:
         stored = Counter(value for value in await _column(cluster, node, query) if value is not None)
     except (psycopg.Error, OSError) as error:

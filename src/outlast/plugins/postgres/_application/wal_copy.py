@@ -68,7 +68,7 @@ class WalCopy:
         self.start = start
         self.end = self._base = start - start % PAGE_BYTES
         self.growth: list[tuple[int, int]] = []
-        """Each new ``end``, with the monotonic time at which it was read."""
+        """Each value that ``end`` has advanced to, with the monotonic time at which that WAL was copied."""
         self._file = tempfile.TemporaryFile(dir=folder)  # noqa: SIM115 - see close()
 
     def close(self) -> None:
@@ -80,7 +80,7 @@ class WalCopy:
         return os.pread(self._file.fileno(), max(0, min(PAGE_BYTES, self.end - lsn)), lsn - self._base)
 
     def extend(self, flushed: int) -> None:
-        """Copy up to a position that the server has flushed, as far as its files can be read. Raises OSError."""
+        """Copy the WAL up to the LSN ``flushed``, stopping early if a segment cannot be read. Raises OSError."""
         while self.end < flushed:
             data = self.source.read(self.timeline, self.end, min(_CHUNK_BYTES, flushed - self.end))
             if not data:

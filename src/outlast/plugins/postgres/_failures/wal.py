@@ -1,4 +1,4 @@
-"""Failures that involve the WAL archive or the user's WAL write rate."""
+"""The failure scenarios of an assessment that involve the WAL archive or the user's WAL write rate."""
 
 from __future__ import annotations
 
@@ -11,13 +11,16 @@ from outlast.plugins.postgres._failures.steps import BRIEF_S, RATE_PER_S, START_
 from outlast.systems.assessment import FailureMode
 
 USUAL_BYTES_PER_S: Final = 4096
-"""The approximate WAL rate that the clients generate in all failures except ``failover_at_wal_rate``."""
+"""The approximate WAL rate of the clients in every failure scenario except ``failover_at_wal_rate``."""
 _BYTES_PER_S_MAX: Final = 2 * 2**20
-"""The highest WAL rate that is tested. A lab node's disk must hold all the WAL that is kept for the lost primary."""
+"""The highest WAL rate that is tested.
+
+While the failed primary is down, the other nodes retain WAL for it, and that WAL must fit on a lab node's disk.
+"""
 
 
 def archive_hangs(catalog: ClusterCatalog, name: str, title: str) -> FailureMode:
-    """Return a failure in which the archiver hangs during a switchover, which blocks the old primary's shutdown."""
+    """Return a scenario in which the archiver hangs during a switchover, which blocks the old primary's shutdown."""
     switchover: Step = {"at": START_S + 2, "action": "switchover", "on": "primary"}
     failure = catalog.failure(
         name,
@@ -50,11 +53,12 @@ def restore_past_failover(catalog: ClusterCatalog, name: str, title: str) -> Fai
 
 
 def failover_at_wal_rate(catalog: ClusterCatalog, name: str, title: str) -> FailureMode | UntestedItem:
-    """Return a power failure of the primary while the clients generate WAL at the user's production rate."""
+    """Return a scenario in which the primary loses power while the clients write WAL at the user's production rate."""
     bytes_per_s = catalog._circumstances.wal_bytes_per_s
     if bytes_per_s > _BYTES_PER_S_MAX:
         return UntestedItem(title, f"a lab's disks hold at most {rate_text(_BYTES_PER_S_MAX)} for that long")
-    # By then, the manager has published the primary's WAL position under this load.
+    # Wait for one loop of the cluster manager before the fault, so that the manager has published the primary's WAL
+    # position under this load.
     at_s = START_S + catalog.loop_s
     failure = catalog.failure(
         name,
@@ -69,7 +73,7 @@ def failover_at_wal_rate(catalog: ClusterCatalog, name: str, title: str) -> Fail
 
 
 def rate_text(bytes_per_s: int) -> str:
-    """Return a WAL rate for a title."""
+    """Format a WAL rate in kB/s or MB/s."""
     if bytes_per_s < 2**20:
         return f"{bytes_per_s / 2**10:.0f} kB/s"
     return f"{bytes_per_s / 2**20:.1f} MB/s"

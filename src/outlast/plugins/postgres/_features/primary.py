@@ -1,4 +1,4 @@
-"""The connection to the primary that all feature probes share."""
+"""The connection to the primary that is used to check features such as synchronous replication and WAL archiving."""
 
 from __future__ import annotations
 
@@ -26,9 +26,10 @@ class PrimarySession:
     """A connection to the primary. Its methods raise psycopg.Error or TimeoutError.
 
     Attributes:
-        synchronous_commit: The value in clients' sessions if it is known to differ from the server's configuration,
-            or else "".
-        may_switch_wal: False if the probes must not write.
+        synchronous_commit: The value of this setting in the clients' sessions, if it is known to differ from the
+            server's configuration. Otherwise "".
+        may_switch_wal: Whether a check may force a switch to a new WAL segment to test archiving. It is False if
+            nothing may be changed on the servers.
     """
 
     name: str

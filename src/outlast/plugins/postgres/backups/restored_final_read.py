@@ -1,7 +1,7 @@
-"""The restore at the end of a backup drill: restores a separate server, reads the workloads' values, and removes it.
+"""Ends a backup drill by restoring a backup to a temporary server and reading the workloads' values from it.
 
-If the drill injected the ``mistake`` fault, the target is the time just before it. Otherwise, the target is the
-end of the archive.
+If the drill injected the ``mistake`` fault (an accidental delete), the recovery target is the time just before that
+fault. Otherwise, it is the end of the WAL archive.
 """
 
 from __future__ import annotations
@@ -45,7 +45,9 @@ def check_restorable(drill: DrillSpec, cluster: Cluster) -> None:
 async def restored_final_read(
     cluster: Cluster, drill: DrillSpec, faults: Sequence[FaultRecord], say: Callable[[str], None]
 ) -> RestoredRead | None:
-    """Restore a server, read its values and remove it. Return None if the drill has no restore check.
+    """Restore a backup to a temporary server, and read the workloads' values from it.
+
+    Return None if the drill has no restore check.
 
     Errors from the restore or the database are returned in the result's ``trouble`` instead of being raised.
     """
@@ -71,7 +73,7 @@ async def restored_final_read(
 
 
 def _queries(drill: DrillSpec) -> dict[str, str]:
-    """Return the final read queries of the workloads whose rows are unique numbers."""
+    """Return the query that reads back all values, for each workload that writes unique numbers as rows."""
     return {
         workload.name: workload.values_sql
         for workload in (WORKLOADS[name] for name in drill.workload)

@@ -1,4 +1,4 @@
-"""Loads a cluster's dataset once, on its first primary. The standbys receive it by replication."""
+"""Loads a cluster's dataset once, on its initial primary. The standbys receive it by replication."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def check_dataset(spec: ClusterSpec) -> None:
 
 
 async def load_dataset(cluster: Cluster, progress: Progress) -> int:
-    """Create and fill the dataset's tables on the first primary, and return the number of rows.
+    """Create and fill the dataset's tables on the initial primary, and return the number of rows.
 
     The load is a single transaction as the application's role. The spec's ``sample_rows`` and ``dataset_rows``
     determine the contents. It takes about 0.1 s without generated rows, and under a minute for a million.

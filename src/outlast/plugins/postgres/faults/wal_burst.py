@@ -67,7 +67,7 @@ class WalBurst(SqlFault):
         return Injection(self.name, targets, params, {"before": before})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Switch segments, then checkpoint."""
+        """In each round, switch to a new WAL segment ``segments`` times and then run a checkpoint."""
         segments = int(number(injection.params, "segments"))
         for target in injection.targets:
             try:

@@ -21,7 +21,10 @@ _DECISIVE_VARIABLE: Final = re.compile(
 
 
 def stated(walk: Walk, *keys: str) -> tuple[str, ...]:
-    """Return the path of the first of the alternative dotted ``keys`` that has a value, or else the last key's path."""
+    """Return the path of the first key that has a value, or of the last key if none has.
+
+    ``keys`` are alternative dotted names for the same setting.
+    """
     paths = [tuple(key.split(".")) for key in keys]
     return next((path for path in paths if walk.get_unseen(*path) not in (None, "")), paths[-1])
 
@@ -29,7 +32,7 @@ def stated(walk: Walk, *keys: str) -> tuple[str, ...]:
 def take_identity(
     walk: Walk, *, tag: tuple[str, ...], database: tuple[str, ...], user: tuple[str, ...]
 ) -> None:
-    """Import the version, the database and its owner from these paths."""
+    """Import the PostgreSQL version, the database name and its owner, given their key paths in the chart's values."""
     if text := walk.text(*tag):
         take_tag(walk.draft, walk.at(*tag), text)
     else:
@@ -43,7 +46,8 @@ def take_identity(
 def take_replicas(walk: Walk, section: str, at: At, count: int, method: str = "", commit: str = "") -> None:
     """Import the synchronous replication settings.
 
-    Variables in the section's ``extraEnvVars`` override the arguments.
+    ``count``, ``method`` and ``commit`` are the chart's values. Environment variables in ``extraEnvVars`` under
+    ``section`` override them.
     """
     for name, entry in environment(walk, section, "extraEnvVars").items():
         path = (*entry, "value")
@@ -87,7 +91,7 @@ def take_configuration(walk: Walk, *keys: str) -> None:
 
 
 def warn_of_unseen(walk: Walk, *keys: str) -> None:
-    """Warn about each of the dotted ``keys`` that is set, because it refers to settings that the import cannot read."""
+    """Warn about each of the dotted ``keys`` that is set. These keys refer to settings that the import cannot read."""
     for path in (key.split(".") for key in keys):
         if walk.get(*path):
             walk.draft.warn(

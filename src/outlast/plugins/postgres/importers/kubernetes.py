@@ -1,4 +1,4 @@
-"""What the readers of Kubernetes files share: the resources in a file, numbers of pods, and versions in image tags."""
+"""Helpers for the importers of Kubernetes files: they read a file's objects, pod counts and versions in image tags."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _TAG_VERSION: Final = re.compile(r"(?:^|.*\bpg)([1-3]\d(?:\.\d{1,2})?)(?!\d)")
 
 @dataclass(frozen=True, slots=True)
 class Resource:
-    """One Kubernetes object, whose paths start at its own root."""
+    """One Kubernetes object. Key paths in ``document`` are relative to the object, even if it is an item of a List."""
 
     document: Document
     file: str
@@ -103,7 +103,11 @@ def flag(walk: Walk, *path: str | int) -> bool | None:
 
 
 def take_pods(draft: Draft, at: At, prefix: str, count: int, *, first: int = 0) -> None:
-    """Add a cluster's pods as nodes, numbered from ``first``. Raises ConfigError for a number that no lab can have."""
+    """Add ``count`` pods to the imported cluster as nodes, numbered from ``first``.
+
+    Unless ``--nodes`` was given, this raises ConfigError if the count is out of range or conflicts with another
+    file.
+    """
     if not 1 <= count <= NODES_MAX:
         if draft.options.nodes is None:
             raise at.error(
@@ -156,7 +160,7 @@ def warn_of_replica(draft: Draft, at: At) -> None:
 
 
 def environment(walk: Walk, *path: str) -> dict[str, tuple[str | int, ...]]:
-    """Return the path of each entry in a container's list of variables, by name."""
+    """Return the key path of each entry in a container's list of environment variables, by variable name."""
     entries = walk.get_unseen(*path)
     return {
         str(lookup(entry, "name")): (*path, index)

@@ -1,4 +1,4 @@
-"""The libpq connection string of a route."""
+"""Builds the libpq connection string of a route, the endpoint through which clients reach the primary or standbys."""
 
 from __future__ import annotations
 
@@ -26,6 +26,9 @@ def view(
     published: PublishedPort | None = None,
     database: str | None = None,
 ) -> RouteView:
-    """Return the route to a role through any of ``hosts``. ``database`` overrides the cluster's database name."""
+    """Describe a route: an endpoint at ``hosts`` through which clients reach a node that has ``role``.
+
+    ``database`` overrides the cluster's database name.
+    """
     dsn = multi_host_dsn(hosts, database or spec.database, spec.user, ROLES[role])
     return RouteView(f"{kind}-{role}", kind, dsn, published.port if published else None)

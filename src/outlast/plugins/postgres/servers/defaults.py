@@ -93,10 +93,13 @@ def server_table(major: int) -> DefaultsTable:
 def rendered_server(
     spec: ClusterSpec, parameters: Mapping[str, str], table: DefaultsTable
 ) -> RenderedSettings:
-    """Return the settings of a cluster's data nodes, given the ``parameters`` that its system renders."""
+    """Return the settings with which a lab runs its PostgreSQL servers, and which of them the user set.
+
+    ``parameters`` are the postgresql.conf values that the cluster's system generates.
+    """
     given = POSTGRESQL.of(spec).parameters
-    # In a running lab's spec, the archiving parameters are merged into the user's, so they are filtered out
-    # here.
+    # In a running lab's spec, Outlast's archiving parameters have been merged into the user's parameters. Filter
+    # them out, so that they are not reported as set by the user.
     archive = {"archive_mode": "on", "archive_timeout": ARCHIVE_TIMEOUT} if spec.backup else {}
     stated = {name for name, value in given.items() if archive.get(name) != value}
     stated |= {"fsync", "ssl", "synchronous_standby_names"} | (
@@ -121,8 +124,9 @@ def rendered_backup(spec: ClusterSpec) -> RenderedSettings:
 
 
 def rendered_node(spec: ClusterSpec, parameters: Mapping[str, str], major: int) -> RenderedSettings:
-    """Return the settings of a server that Outlast starts itself, for a system's ``rendered_programs``.
+    """Return the settings of a PostgreSQL server that Outlast starts itself, including its replication connection.
 
-    Reports list the settings that differ from PostgreSQL's defaults.
+    Systems call this from ``rendered_programs``, so that reports can list the settings that differ from
+    PostgreSQL's defaults.
     """
     return rendered_server(spec, {**parameters, **standby_connection()}, server_table(major))

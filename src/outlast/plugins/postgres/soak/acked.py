@@ -5,8 +5,8 @@ bytes per row): the *fixed* hash of its immutable columns, and the *state* hash 
 changes. The row count and hash sums that a node computes then show whether the node has exactly those rows. This
 costs O(new ops) plus one sum over all rows.
 
-If the sums differ, the node's rows are fetched and checked by ``RowsAsAcked``, like the final read, in O(ops).
-Operations that were not acknowledged before the validation count as indeterminate. Rows that pass are then
+If the sums differ, the node's rows are fetched and checked by ``RowsAsAcked``, as they are at the end of a run, in
+O(ops). Operations that were not acknowledged before the validation count as indeterminate. Rows that pass are then
 treated as acknowledged, so that one indeterminate insert does not force a full read at every validation.
 """
 
@@ -34,7 +34,7 @@ _FIRST_ROWS: Final = 4096
 
 @dataclass(frozen=True, slots=True)
 class Mark:
-    """The state of the primary at which the nodes are compared.
+    """A moment on the primary, identified by its newest rows. All nodes are compared as of that moment.
 
     Attributes:
         newest: The ID of the newest row.
@@ -49,7 +49,7 @@ class Mark:
 
 @dataclass(slots=True)
 class Acked:
-    """The rows that the soak's writer has had acknowledged so far, as read from its recording.
+    """The rows whose writes have been acknowledged so far in a soak test, read from the writer's recorded operations.
 
     Attributes:
         recording: The directory that the writer records to. It may still be growing.
@@ -72,8 +72,9 @@ class Acked:
 
         Args:
             total: The number of rows up to ``moment.newest``.
-            fixed: The sum of the fixed hashes of the rows up to ``moment.newest``.
-            state: The sum of the state hashes of the rows up to ``moment.updated``.
+            fixed: The sum of the hashes of the immutable columns, over the rows up to ``moment.newest``.
+            state: The sum of the hashes of the columns that an update changes, over the rows up to
+                ``moment.updated``.
         """
         is_chained, late = self._read_on(moment)
         upto = self._known[: moment.newest + 1]

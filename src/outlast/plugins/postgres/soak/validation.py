@@ -81,7 +81,7 @@ _BLOCK: Final = re.compile(r"block (\d+)")
 
 @dataclass(frozen=True, slots=True)
 class Counts:
-    """A node's row counts by operation type, and the sums of its row hashes, as of the marks."""
+    """A node's row counts by operation type and the sums of its row hashes, as of one moment on the primary."""
 
     total: int
     inserts: int
@@ -100,7 +100,8 @@ class Validation:
         wrong: One sentence for each difference between nodes or from the acknowledged writes.
         unseen: What could not be compared, and why.
         ill: The nodes that are unhealthy.
-        took_s: The duration of the last attempt, from reading the marks to receiving the last node's counts.
+        took_s: The duration of the last attempt, from querying the primary for its newest rows to receiving the
+            last node's counts.
     """
 
     primary: str | None
@@ -214,8 +215,8 @@ class Validator:
         If the primary did not respond, another node's rows are compared instead.
 
         Returns:
-            The differences, which apply to all nodes with the same counts, and the errors that prevented the
-                comparison.
+            Two lists of messages: the differences, and the errors that prevented the comparison. The differences
+                apply to every node whose counts and hashes equal those of the compared node.
         """
         node = next((name for name in (primary, *nodes) if nodes[name] is not None), None)
         held = nodes[node] if node is not None else None
@@ -251,7 +252,7 @@ class Validator:
     async def _different(
         self, primary: str, nodes: Mapping[str, Counts | None], place: Mapping[str, int]
     ) -> list[str]:
-        """Describe the rows in which a node differs from the contents that the largest number of nodes have."""
+        """Describe the rows in which each node differs from the largest group of nodes that agree with each other."""
         held = [counts for counts in nodes.values() if counts is not None]
         if len(set(held)) < 2:
             return []

@@ -1,4 +1,7 @@
-"""State that all adapters share: the current run and node, and the detection of bugs in the simulation."""
+"""State shared by the adapters, which connect Patroni's real code to the simulated cluster.
+
+It identifies the current run and node, and detects exceptions that indicate a bug in the simulation.
+"""
 
 from __future__ import annotations
 
@@ -16,11 +19,11 @@ R = TypeVar("R")
 
 
 def nothing(*_args: object, **_kwargs: object) -> None:
-    """Do nothing. This replaces calls that have no effect on the model."""
+    """Do nothing. This stands in for Patroni's calls that have no effect on the simulated cluster."""
 
 
 class NodeProcesses(Protocol):
-    """The parts of a node that the adapters use: Patroni's process, its REST API and its watchdog."""
+    """The parts of a simulated node that the adapters use: Patroni's process, its REST API and its watchdog."""
 
     process: VirtualProcess
     api: Any
@@ -28,7 +31,7 @@ class NodeProcesses(Protocol):
 
 
 class Context:
-    """Connects one loaded copy of Patroni to the current run.
+    """Connects one imported copy of Patroni's modules to the simulation that is currently running.
 
     Attributes:
         hosts: The host name for each address.

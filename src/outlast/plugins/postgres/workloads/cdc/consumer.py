@@ -96,7 +96,8 @@ class CdcConsumer(CdcFollower):
     def _confirm(self, stream: pq.abc.PGconn, lsn: int) -> None:
         """Confirm ``lsn``, and request a keepalive.
 
-        WAL that contains no rows must be confirmed too, or the server could never shut down.
+        WAL that contains no rows must be confirmed too, because a clean shutdown of the server waits until the
+        consumer has confirmed all WAL that was sent.
         """
         self._confirmed_lsn = max(self._confirmed_lsn, lsn)
         now_us = int((time.time() - _POSTGRES_EPOCH_S) * 1e6)
