@@ -43,7 +43,8 @@ class Limits:
 class ClusterHandle(ABC):
     """A running cluster.
 
-    Every method is synchronous and has a timeout. Do not call these methods from a thread that runs an event loop.
+    Every public method is synchronous and has a timeout. Do not call these methods from a thread that runs an event
+    loop.
     """
 
     def __init__(self, runner: LoopThread, name: str, limits: Limits) -> None:
@@ -140,8 +141,9 @@ class ClusterHandle(ABC):
 
         Args:
             what: ``healthy`` (every node is up and in its expected role; ``whole`` is an alias), ``writable`` (a
-                node accepts writes), ``failed-over`` (a new primary accepts writes since the last fault), or a
-                callable. If the callable raises a database driver's error, it is called again.
+                node accepts writes), ``failed-over`` (the node that accepts writes is not the one that was primary
+                before the last fault), or a callable. The callable is retried if it raises an error that means the
+                database is unavailable, such as ``OperationalError``.
             timeout_s: The maximum time to wait. The default comes from the cluster's ``Limits``.
 
         Returns:

@@ -1,4 +1,4 @@
-"""A cluster for one test, on a lab that an earlier test may have left healthy."""
+"""A test's cluster that reuses the lab of an earlier test, if that lab is still healthy."""
 
 from __future__ import annotations
 
@@ -11,7 +11,11 @@ from outlast.systems.base import Cluster
 
 
 class ReusedCluster(OwnCluster):
-    """A cluster with the settings of ``fresh`` that borrows its lab from a KeptLab, and leaves the lab running."""
+    """A cluster that borrows its lab from a ``KeptLab``, which keeps a lab running between tests.
+
+    The settings are copied from the cluster ``fresh``. After the test, the lab stays running unless a fault may
+    have changed it permanently.
+    """
 
     def __init__(self, fresh: OwnCluster, kept: KeptLab) -> None:
         assert fresh._wanted is not None

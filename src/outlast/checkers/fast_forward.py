@@ -16,7 +16,10 @@ from outlast.history.history import History
 
 
 def flattered_limit(finding: str) -> str:
-    """Return the key of a finding's limit if its figure includes the time to detect a dead node, or else ""."""
+    """Return the name of a finding's limit if the measured value includes the time to detect a dead node.
+
+    Return "" otherwise. Such a value looks too good in a run that skipped the detection (fast-forward).
+    """
     limit = definition_of(finding).limit
     return limit.name if limit and limit.includes_detection else ""
 
@@ -24,8 +27,9 @@ def flattered_limit(finding: str) -> str:
 def with_fast_forward(findings: Sequence[Finding], history: History, *, requested: bool) -> list[Finding]:
     """Return a run's findings, plus a finding about fast-forward if it was requested or attempted.
 
-    If detection was skipped, the limits that include detection time are not enforced. If it was never
-    skipped, the findings are unchanged, and the run is ``invalid`` because it did not do what was requested.
+    Fast-forward skips the time that the cluster needs to detect a powered-off node. If that time was skipped, the
+    limits that include it are not enforced. If it was never skipped, the other findings are unchanged, and the run
+    is ``invalid`` because it did not do what was requested.
     """
     attempts = "; ".join(map(str, detection_skips(history.faults)))
     if not attempts and not requested:

@@ -68,7 +68,7 @@ class FaultEffects:
 
 
 def unless_unhealed(finding: Finding, history: History) -> Finding:
-    """Turn a failure into ``invalid`` if a fault that Outlast could not heal may have caused it.
+    """Change a ``fail`` verdict to ``invalid`` if the cause may be a fault that Outlast could not heal.
 
     An unhealed fault keeps nodes down and clients waiting. It does not explain data loss, split brain, replicas
     that differ, or anything that was over before Outlast tried to heal the fault.
@@ -100,7 +100,7 @@ def _given_up_ns(fault: FaultRecord) -> int:
 
 
 def _shortened(faults: Sequence[FaultRecord]) -> str:
-    """Return a summary clause about the faults that the cluster or another step ended before they were healed."""
+    """Return a clause for the summary about faults that ended early, through the cluster's recovery or another step."""
     short = [fault for fault in faults if fault.ending in (Ending.RECOVERED, Ending.INTERRUPTED)]
     if len(short) == 1:
         return f"; {short[0].fault} {_how_it_ended(short[0])}"

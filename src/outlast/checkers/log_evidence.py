@@ -16,7 +16,7 @@ def quoted(finding: Finding, history: History) -> Finding:
     """Add log excerpts to an ``outage`` finding that did not pass. Other findings are returned unchanged.
 
     The result has the first ``QUOTES_MAX`` excerpts that were logged after the first fault began, in time order.
-    Reports use ``checkers.causes`` instead. The cost is that of sorting the excerpts.
+    Reports do not use this function; they explain findings with ``checkers.causes``. O(n log n) for n excerpts.
     """
     if finding.name != "outage" or finding.verdict is Verdict.PASS:
         return finding

@@ -1,8 +1,8 @@
-"""A worker process that executes a campaign's runs one after another, and may keep its lab between them.
+"""A worker process that executes the runs of a campaign (a series of runs) in turn, and may reuse one lab for them.
 
-It reads one line of JSON for each run, ``{"words": […], "reuse": bool}``, and runs ``outlast WORDS --json``.
-After the command's own output, it prints ``{"exit": code, "reused": bool}``. It removes its lab and exits after
-a run that does not pass, at the end of its input, and on SIGTERM.
+It reads one line of JSON for each run, ``{"words": […], "reuse": bool}``, where ``words`` holds the command-line
+arguments, and runs ``outlast WORDS --json``. After the command's own output, it prints ``{"exit": code, "reused":
+bool}``. It removes its lab and exits after a run that does not pass, at the end of its input, and on SIGTERM.
 """
 
 from __future__ import annotations

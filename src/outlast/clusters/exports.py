@@ -32,7 +32,7 @@ class HasConfigFiles(Protocol):
     """A system whose configuration ``outlast export config`` can export."""
 
     def config_files(self, spec: ClusterSpec) -> Mapping[str, str]:
-        """Return the content of each file, by name. Raises UnavailableError for a setting that needs a lab."""
+        """Return the content of each file, by name. Raises UnavailableError if a setting works only in a lab."""
         ...
 
 

@@ -26,9 +26,9 @@ if TYPE_CHECKING:
 
 SPEC_NAME: Final = "cluster.json"
 LOOK: Final = "look"
-"""The ``act`` value for read-only access, which every cluster allows."""
+"""The value of ``open_lab``'s ``act`` argument that requests read-only access, which every cluster allows."""
 RESTORED_MARK: Final = "restored.json"
-"""The name of the file that marks a host's server as restored from a backup, and that describes the server."""
+"""The name of a marker file in a host's directory. It describes a server that was restored from a backup there."""
 
 _NAME: Final = re.compile(r"[a-z0-9]([a-z0-9_.-]{0,40}[a-z0-9])?")
 
@@ -115,7 +115,7 @@ def open_lab(name: str | None, act: str = "") -> OwnLab:
 
 
 def read_document(lab: Lab) -> dict[str, Any]:
-    """Return a lab's cluster as a plain document (see ``config/serialise.py``), for callers that need only names.
+    """Return a lab's stored cluster spec as unvalidated JSON, for callers that need only values such as node names.
 
     Raises:
         UnavailableError: The lab has not finished starting.
@@ -165,7 +165,8 @@ def reload(cluster: Cluster) -> Cluster:
     if not path.exists():
         return cluster
     stored = read_stored_cluster(path)
-    # `cluster` may represent only the lab's DCS, whose members never change.
+    # If the systems differ, `cluster` represents just the lab's DCS (such as etcd). The members of a DCS never
+    # change, so it needs no reload.
     is_dcs_only = stored.system != cluster.spec.system
     if is_dcs_only or stored == cluster.spec:
         return cluster

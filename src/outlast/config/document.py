@@ -43,7 +43,7 @@ class Place:
     """The location at which a value was written.
 
     Attributes:
-        file: A path, ``preset NAME`` or ``--set …``.
+        file: The value's source as shown in messages: a file path, ``preset NAME`` or ``--set …``.
         line: The 1-based line number, or None.
     """
 

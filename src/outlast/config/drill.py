@@ -100,7 +100,10 @@ class ClientsSpec:
     states_pinned: Annotated[SkipJsonSchema[bool], Field(exclude=True)] = dataclasses.field(
         default=False, init=False, compare=False, repr=False
     )
-    """Whether the user set ``pinned`` explicitly. Otherwise, the cluster may add pinned clients by itself."""
+    """Whether the user set ``pinned`` explicitly.
+
+    If not, Outlast may add pinned clients even though ``pinned`` is False, on clusters that ask for them.
+    """
 
     @model_validator(mode="wrap")
     @classmethod
@@ -125,7 +128,7 @@ class WorkloadSpec:
     """The settings of one workload.
 
     Attributes:
-        rate_per_s: The operations started per second by all clients together, or None for a closed loop.
+        rate_per_s: The operations started per second by all clients together, or None for no rate limit.
         params: Parameters that are specific to this workload, which validates them itself.
     """
 
@@ -420,7 +423,7 @@ class DrillSpec:
 
 
 def check_targets(drill: DrillSpec, cluster: ClusterSpec) -> None:
-    """Raise ConfigError when the timeline names a target that is neither symbolic nor a member."""
+    """Raise UnsuitableError if a timeline target is not a symbolic target, a member, a zone or a link of zones."""
     known = (*SYMBOLIC_TARGETS, *(member.name for member in cluster.members()), *zone_targets(cluster.zones))
     for index, entry in enumerate(drill.timeline):
         for target in split_targets(entry.on or "primary"):

@@ -11,7 +11,8 @@ from outlast.config.cluster import ClusterSpec
 if TYPE_CHECKING:
     from _typeshed import DataclassInstance
 
-# Omit each member's `port`, so that overriding `ports` replaces all fixed ports.
+# Omit each member's own `port` field from the document. A later override of the cluster's `ports` setting then
+# replaces all fixed ports.
 _PORT = {"__all__": {"port"}}
 
 

@@ -1,7 +1,7 @@
 """A write-ahead journal of a lab's open (not yet healed) injections, kept in the lab's directory.
 
-Each injection is recorded before it is performed. Another process can therefore heal the faults that a killed
-Outlast process, or ``outlast inject``, left active. Each injection has its own file, which is written
+Each injection is recorded before it is performed. Another process can therefore heal the faults that are still
+active after Outlast was killed or ``outlast inject`` exited. Each injection has its own file, which is written
 atomically. The journal is deleted with the lab, at which point nothing remains to be healed.
 """
 
@@ -129,9 +129,9 @@ async def inject(
 async def heal(kind: Fault, cluster: Cluster, injection: Injection) -> None:
     """Heal an injection, skipping any target that has been removed from the lab since.
 
-    A fault that is healed with SQL cannot be healed on a server that a ``heal: never`` fault keeps down. That
-    server's part of the injection becomes a new journal entry, to be healed after the run. Other errors from
-    the fault are propagated.
+    Some faults are healed by running SQL on the target. That is impossible while another fault, with ``heal:
+    never``, keeps the target's server down. In that case a new journal entry is written for that target alone, so
+    that it can be healed after the run. Other errors from the fault are propagated.
     """
     left = tuple(target for target in injection.targets if target in cluster.lab.hosts)
     stopped = restrictions_in(cluster.lab.folder).stopped if kind.mechanism is Mechanism.SQL else []

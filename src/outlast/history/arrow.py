@@ -1,7 +1,7 @@
-"""Converts between numpy arrays and Arrow arrays, including nulls, which nanoarrow and arro3 do not convert.
+"""Converts between numpy arrays and Arrow arrays, including the nulls that nanoarrow and arro3 do not convert.
 
-These two small libraries replace pyarrow (see the design notes). nanoarrow builds arrays, and reads and
-writes streams. arro3 handles the compressed files and CSV. They exchange arrays through Arrow's C data
+These two small libraries replace pyarrow (see docs/contributing/design-notes.md). nanoarrow builds arrays, and
+reads and writes streams. arro3 handles the compressed files and CSV. They exchange arrays through Arrow's C data
 interface.
 """
 
@@ -76,8 +76,8 @@ def labels(codes: Column, names: tuple[str, ...]) -> Array:
     The dictionary keeps the order of ``names``.
     """
     values = Array.from_arrow(texts(names)) if names else Array([], DataType.string())
-    # arro3 numbers names in order of first appearance. To fix that order, prepend each name once, and slice
-    # this prefix off afterwards.
+    # arro3 numbers names in order of first appearance. To make that the order of `names`, prepend each name once,
+    # and slice this prefix off afterwards.
     shown = np.concatenate([np.arange(len(names), dtype=np.int32), codes.astype(np.int32)])
     plain = values.take(Array.from_arrow(numbers(shown, shown < 0)))
     coded = plain.cast(DataType.dictionary(DataType.int32(), DataType.string()))

@@ -29,13 +29,17 @@ _WRITES: Final = frozenset({"append", "w", "write", ":append", ":w", ":write"})
 _NO_PLAIN_INTEGERS: Final = ("true", "false", str(NONE))
 """JSON tokens that an integer column would confuse with other values.
 
-If such a token occurs, all values are stored as codes instead of as integers.
+``true`` and ``false`` would become 1 and 0, and the number ``NONE`` represents nil. If such a token occurs, every
+value is stored as a code (an index into a table of values) instead of as itself.
 """
 
 
 @dataclass(frozen=True, slots=True)
 class Owned:
-    """A key that belongs to one of several independent objects."""
+    """A transaction's key together with its ``owner``, for a history that tests several independent objects.
+
+    The owner names the object, so that equal keys of different objects stay distinct.
+    """
 
     owner: str
     key: Hashable
@@ -55,7 +59,7 @@ class Txns:
         process, invoke_pos, complete_pos, outcome: (n) The same as in ``Ops``.
         mop_start: (n + 1) The index of each transaction's first micro-operation.
         is_write: (m) Whether the micro-operation is a write or an append.
-        key: (m) The key's code. Codes count from 0.
+        key: (m) The key's code, which is a number from 0 that identifies the key.
         value: (m) The value that was written, or the result of a register read. NONE represents nil.
         known: (m) Whether the value is known. This is false only for a read in a transaction that was not
             acknowledged.
@@ -114,13 +118,14 @@ class Txns:
 def transactions(ops: Ops, *, lists: bool, initial: Hashable = None) -> Txns:
     """Convert a history's operations to transactions.
 
-    An operation that has a key of its own is a transaction on the independent object that this key names. Its
-    keys are distinct from those of other objects. An operation without a payload is an empty transaction. The
-    cost is about 1 µs per micro-operation and 30 ns per list element.
+    A history may test several independent objects. In that case ``ops.key`` names the object of each operation, and
+    equal keys in the micro-operations of different objects are treated as different keys. An operation without a
+    payload is an empty transaction. The cost is about 1 µs per micro-operation and 30 ns per list element.
 
     Args:
         lists: Whether reads return lists (list-append) or single values (rw-register).
-        initial: The value of a register before its first write, in frozen form. It is converted to nil.
+        initial: The value of a register before its first write, made hashable by ``freeze``. It is converted to
+            nil.
 
     Raises:
         HistoryError: A payload is not a transaction. The error names the operation.
@@ -192,7 +197,8 @@ class _Flat:
         """Append the micro-operations of a chunk of transactions.
 
         Args:
-            owners: The object that each transaction belongs to, or None.
+            owners: For each transaction, the name of the independent object that it acts on (from ``Ops.key``), or
+                None if its operation has no key.
         """
         acked = int(Outcome.OK)
         codes, lists = self.key_codes, self.lists

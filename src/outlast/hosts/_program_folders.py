@@ -29,7 +29,7 @@ def program_folders() -> list[Path]:
 
 
 def hidden_folders() -> tuple[str, ...]:
-    """Return the directories of the user's program, such as /tmp/shop, that a lab's private mounts would hide."""
+    """Return the directories of the user's program that a lab's own /tmp and /dev/shm would hide, such as /tmp/shop."""
     places = [
         place
         for path in PROGRAM_PATHS.get()

@@ -1,4 +1,4 @@
-"""The runtime interface, and functions that look up a runtime by name or reopen an existing lab.
+"""The interface of a runtime, which creates labs from network namespaces or containers, and lookups of runtimes.
 
 Code outside ``hosts`` uses this module to work with a lab without knowing which runtime created it.
 """
@@ -30,7 +30,7 @@ class LabPlan:
     """The description from which a runtime creates a lab.
 
     Attributes:
-        hosts: The address of each initial host, for runtimes that need it early.
+        hosts: The address of each initial host, for runtimes that need the addresses when they create the lab.
         network: The name of the Docker network.
         disks_for: The hosts that get their own disk.
         clocks_for: The hosts that get their own wall clock.
@@ -50,14 +50,14 @@ class LabPlan:
     volumes: Sequence[str] = ()
     """Shared directories that each have their own disk."""
     visible: Sequence[str] = ()
-    """Directories of this machine that hosts can read even below a private mount such as /tmp."""
+    """Directories of this machine that stay readable on the hosts, even under a path such as /tmp that a lab hides."""
     ports: Mapping[str, Mapping[int, int]] = field(default_factory=dict)
     image: str | None = None
     container_names: Mapping[str, str] = field(default_factory=dict)
 
 
 class OwnLab(Lab, Protocol):
-    """A lab that Outlast created, and can release, reopen and destroy.
+    """A lab that Outlast created, and can leave running after it exits (``release``), reopen and destroy.
 
     Attributes:
         ports_if_free: The names of published ports that fall back to a free port if the requested port is in
@@ -73,7 +73,7 @@ class OwnLab(Lab, Protocol):
 
     @property
     def is_running(self) -> bool:
-        """Whether the lab's agent is running."""
+        """Whether the lab's agent, the process that manages the lab, is running."""
         ...
 
     @property
@@ -83,7 +83,7 @@ class OwnLab(Lab, Protocol):
 
     @property
     def is_orphan(self) -> bool:
-        """Whether the lab was never released and has stopped, as happens when the process that created it dies."""
+        """Whether the lab has stopped and ``release`` was never called, as when the process that created it dies."""
         ...
 
     async def leftovers(self) -> list[str]:
@@ -125,8 +125,8 @@ class Runtime(Protocol):
 class AdoptsClusters(Runtime, Protocol):
     """A runtime whose "labs" are only records of existing clusters that the user runs.
 
-    The spec of such a cluster names this runtime as its system. A plugin lists the runtime under
-    ``adopters``, so that it is not offered for new labs.
+    In the spec of such a cluster, the ``system`` field holds this runtime's name. A plugin registers the runtime
+    under ``adopters`` instead of ``runtimes``, so that it is not offered for new labs.
     """
 
     def require(self, lab: Lab, act: str) -> None:

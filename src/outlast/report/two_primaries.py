@@ -37,8 +37,8 @@ class TwoPrimaries:
 
     Attributes:
         nodes: The two servers, the earlier primary first.
-        committed: The servers that acknowledged a write sent in the period, or None if the workload cannot
-            show that.
+        committed: The servers on which a write was both sent and acknowledged within the period. None if no
+            acknowledged write in the history records its server.
         synchronous: The servers whose commits had to wait for a standby throughout the period.
     """
 
@@ -76,9 +76,9 @@ def two_primaries(history: History) -> tuple[TwoPrimaries, ...]:
     periods = []
     terms = sorted(_terms(history.observations), key=lambda term: term[0].at_ns)
     for first, second in itertools.combinations(terms, 2):
-        # A sample is timestamped when its response arrives, which may be late. Only the next sample, which
-        # was requested after that, proves that the role still held at that timestamp. A term is therefore
-        # certain only up to its second-to-last sample.
+        # Each term is an unbroken series of samples in which one server was primary. A sample is timestamped when
+        # its response arrives, which may be late. Only the next sample, which was requested after that, proves that
+        # the role still held at that timestamp. A term is therefore certain only up to its second-to-last sample.
         start_ns, end_ns = second[0].at_ns, min(first[-2].at_ns, second[-2].at_ns)
         if start_ns >= end_ns:
             continue

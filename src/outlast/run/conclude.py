@@ -2,7 +2,7 @@
 
     record ─▶ recover ─▶ final read ─▶ check ─▶ store
 
-Drills and soaks share these steps, so stored runs of both kinds can be checked and reported again in the same
+Drills and soak tests share these steps, so stored runs of both kinds can be checked and reported again in the same
 way.
 """
 
@@ -76,7 +76,7 @@ CHECK_TIMEOUT_S: Final = 120.0
 
 @dataclass(frozen=True, slots=True)
 class RunResult:
-    """A finished run: its history, its document, and the directory in which they are stored."""
+    """A finished run: its history, its document (settings, findings and verdict), and the directory that holds them."""
 
     history: History
     document: RunDocument
@@ -124,7 +124,7 @@ class RunRecord:
         routed: The configuration of each workload's first worker.
         lateness: Measurements of how much this machine's load delayed Outlast.
         waits: What PostgreSQL's processes were observed to wait for.
-        probes: The process numbers of the pinned clients.
+        probes: The history's process numbers of the pinned clients, each of which stays connected to one node.
     """
 
     faults: tuple[FaultRecord, ...]
@@ -253,8 +253,8 @@ async def judge_and_store(
     """Run the checkers on a history, and store the run in ``start.folder``.
 
     Args:
-        document: The run's document, still without findings and a verdict.
-        more: Sources of extra findings and notes.
+        document: The run's settings and metadata, still without findings and a verdict.
+        more: Functions that derive extra findings and notes from the history. Entries that are None are skipped.
     """
     document = without_secrets(document)
     stated = document.drill.get("checks")
@@ -281,7 +281,11 @@ async def judge_and_store(
 
 
 def _applicable(checkers: Sequence[Checker], history: History, stated: Mapping[str, object]) -> list[Checker]:
-    """Return the checkers to run. The feature check runs only if features were recorded or the drill sets it."""
+    """Return the checkers to run, leaving out ``still_works`` if it does not apply.
+
+    That check compares cluster features, such as WAL archiving, before and after the faults. It applies if the run
+    recorded such features, or if the drill lists it under ``checks`` (the mapping ``stated``).
+    """
     if history.features is not None or STILL_WORKS in stated:
         return list(checkers)
     return [checker for checker in checkers if checker.name != STILL_WORKS]
@@ -290,10 +294,10 @@ def _applicable(checkers: Sequence[Checker], history: History, stated: Mapping[s
 def _in_context(findings: Sequence[Finding], history: History, document: RunDocument) -> list[Finding]:
     """Add a cause to each finding, and adjust the verdicts for the conditions of the run.
 
-    The conditions are fast-forward, faults that could not be healed, overload of this machine, and parts of
-    the user's setup that the lab lacks or replaces. A finding whose cause is marked ``permanent`` is not
-    invalidated by overload, because it would occur on an idle machine too. If the machine did not keep up
-    with the plan, a finding that reports this is appended.
+    The conditions are skipped failure detection (fast-forward), faults that could not be healed, overload of this
+    machine, and parts of the user's setup that the lab lacks or replaces. A finding whose cause is marked
+    ``permanent`` is not invalidated by overload, because it would occur on an idle machine too. If the machine was
+    too slow to run the drill as planned, a finding that reports this is appended.
     """
     requested = document.drill.get(FAST_FORWARD) is True
     findings = with_fast_forward([*map(_directed, findings)], history, requested=requested)
@@ -396,8 +400,9 @@ def _run_until(checker: Checker, history: History, deadline: int | None) -> Find
 def _rejoin_s(history: History, record: RunRecord) -> float | None:
     """Return the seconds from the last healing until the cluster was healthy.
 
-    The observations cover the time from the healing onward, whereas ``record.rejoin_s`` is measured only
-    after the workload has ended. The smaller of the two is used.
+    There are two measurements, and the smaller is used. One comes from the node observations in the history. The
+    other, ``record.rejoin_s``, can be too long, because that wait for a healthy cluster begins only after the
+    workload has ended.
     """
     observed = whole_again_s(history)
     if record.rejoin_s is None or observed is None:
@@ -410,15 +415,14 @@ async def recover(
 ) -> tuple[float | None, str]:
     """Start whatever is stopped, and wait until the cluster is healthy.
 
-    First, every host that is powered on starts any of its programs that are not running, as a machine does
-    when it boots. This is the operator action ``start``. It is needed because a watchdog may have reset a
-    host, and because nothing else restarts a program that a fault killed, directly or indirectly. Members
-    with a permanent fault are neither started nor waited for.
+    First, every host that is powered on starts any of its programs that are not running, as a machine does when it
+    boots. Outlast does this in place of a human operator, as the action ``start``. It is needed because a watchdog
+    may have reset a host, and because nothing else restarts a program that a fault killed, directly or indirectly.
+    Members with a permanent fault are neither started nor waited for.
 
     Returns:
         The seconds from the last healing until the cluster was healthy, and a description of any remaining
-            problem ("" if none). The
-        time is None if no fault was healed or the cluster did not recover.
+            problem ("" if none). The time is None if no fault was healed or the cluster did not recover.
     """
     healed_ns, excused_members = last_healing_ns(faults), excused_nodes(faults)
     try:

@@ -110,7 +110,8 @@ class KeptLab:
                 return cluster
         cluster = await self._start(spec, name, say)
         assert self._kept is not None
-        with contextlib.suppress(ClusterError):  # without a baseline, the lab is not reused
+        # Record the state to which the lab is reset before each later run. If that fails, the lab is not reused.
+        with contextlib.suppress(ClusterError):
             self._kept.baseline = await system(spec.system).take_baseline(lookup.attach(cluster.lab.name))
         return cluster
 
@@ -122,7 +123,7 @@ class KeptLab:
 
     @contextlib.asynccontextmanager
     async def for_drill(self, drill: DrillSpec, spec: ClusterSpec, say: Progress) -> AsyncIterator[Cluster]:
-        """Yield a cluster for a drill, and remove its lab afterwards if the drill may have left traces."""
+        """Yield a cluster for a drill, and remove its lab afterwards if the lab cannot safely be reused."""
         yield await self.take(spec, drill.name, say, same_primary=not is_symmetric(spec, drill))
         if reuse_obstacle(spec, faults_of(drill)):
             await self.drop()
@@ -169,4 +170,7 @@ class KeptLab:
 
 
 KEPT_LAB: Final[ContextVar[KeptLab | None]] = ContextVar("kept_lab", default=None)
-"""The lab that ``outlast drill`` reuses instead of creating a new lab. A campaign's worker sets it."""
+"""The lab that ``outlast drill`` reuses instead of creating a new lab.
+
+It is set by the worker process that executes a campaign (a series of runs).
+"""

@@ -23,9 +23,12 @@ from outlast.systems.base import Cluster
 from outlast.units import NS_PER_S
 
 SAID_MAX: Final = 400
-"""The maximum number of notable log lines to keep for a run. Lines that match a log rule do not count."""
+"""The maximum number of notable log lines, such as errors and promotions, to keep for a run.
+
+Lines that are kept because they match a ``CauseRule``, which recognises a known cause of failure, do not count.
+"""
 DECISIVE_MAX: Final = 200
-"""The maximum number of lines to keep for one rule pattern in one log.
+"""The maximum number of lines to keep from one log that match the same pattern of a ``CauseRule``.
 
 Half of them are the first matches, and half are the last.
 """
@@ -102,8 +105,9 @@ def what_was_said(
     The nodes' clocks are assumed to agree with this machine's clock.
 
     Args:
-        rules: Lines that match these rules are kept, however many other lines there are. For a pattern that
-            asks for the latest line, the last match before ``start_ns`` is kept too.
+        rules: The rules that recognise causes of failure in logs. Lines that match their patterns are kept, up to
+            ``DECISIVE_MAX`` per pattern and log, however many other lines there are. For a pattern whose ``at`` is
+            "latest", the last match before ``start_ns`` is kept too.
         faults: Repeats of a line are not merged across the start or the healing of a fault.
     """
     wall_ns = time.time_ns() - now_ns()

@@ -2,10 +2,10 @@
 
     watch ─▶ load ─▶ drive ─▶ stop ─▶ recover ─▶ read back ─▶ judge ─▶ store
 
-Two parts differ between runs. The ``Subject`` is what is tested: a cluster, or an endpoint that only clients
-can reach. The ``RunDriver`` decides what happens while the workload runs: it follows a drill's timeline, a
-user's test or a soak's schedule, or injects nothing. However a run ends, its clients are stopped.
-``run_loop`` describes when the recordings are stored.
+Two parts differ between runs. The ``Subject`` is what is tested: a cluster, or an endpoint that only clients can
+reach. The ``RunDriver`` decides what happens while the workload runs: it follows a drill's timeline, a user's test
+or the schedule of a soak test, or injects nothing. However a run ends, its clients are stopped. ``run_loop``
+describes when the recordings are stored.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class RunDriver(ABC):
     """Starts and stops the workload, and decides what happens while it runs.
 
     Attributes:
-        recovery_s: How long the subject may take to recover. None means that the drill's setting applies.
+        recovery_s: How long the system under test may take to recover. None means that the drill's setting applies.
     """
 
     recovery_s: float | None = None
@@ -50,7 +50,7 @@ class RunDriver(ABC):
         return ()
 
     def watching(self) -> AbstractAsyncContextManager[object]:
-        """Return a context that runs the driver's own monitors, and that is exited after the subject has recovered."""
+        """Return a context that runs the driver's own monitors. The run exits it after the wait for recovery."""
         return nullcontext()
 
     @abstractmethod
@@ -73,7 +73,10 @@ class RunDriver(ABC):
         return False
 
     async def review(self, record: RunRecord) -> tuple[RunRecord, More | None]:
-        """Return the record with the driver's own observations added, and a source of extra findings and notes."""
+        """Return ``record`` with the driver's own observations added, and an optional callback.
+
+        The callback derives extra findings and notes from the run's history.
+        """
         return record, None
 
 
@@ -87,11 +90,11 @@ class Subject(ABC):
     folder: Path
 
     def is_stored_if_interrupted(self) -> bool:
-        """Return whether a run is stored when it is interrupted under load."""
+        """Return whether to store a run that is cancelled after its workload has started."""
         return False
 
     def held(self) -> AbstractAsyncContextManager[object]:
-        """Return a context for state that must last until the run has been checked, such as permanent faults."""
+        """Return a context that stays open until the run has been checked, for example to keep faults unhealed."""
         return nullcontext()
 
     def watched(self) -> AbstractAsyncContextManager[object]:

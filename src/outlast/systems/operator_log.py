@@ -1,11 +1,12 @@
-"""Controls and records the operator actions that Outlast performs on a cluster automatically.
+"""Controls and records operator actions: recovery steps that Outlast performs in place of a human operator.
 
 Code that performs an operator action calls ``allows`` first and ``record`` afterwards. Both functions use files in
 the lab's directory or, for a script that runs on a host, in the host's directory. They therefore also work in other
 processes, such as ``outlast heal`` in another terminal.
 
-A run's restrictions apply only while the run holds the lock file next to them, so they end if the run is
-killed. Pgpool-II's scripts import this module on every call, so it must stay small.
+A run can forbid actions by writing a restrictions file. That file applies only while the run holds the lock file in
+the same directory, so the restrictions end if the run is killed. Pgpool-II's scripts import this module on every
+call, so it must stay small.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ LOCK_TIMEOUT_S: Final = 2.0
 
 @dataclass(slots=True)
 class Restrictions:
-    """The operator actions that a run forbids.
+    """A run's restrictions on operator actions, the recovery steps that Outlast performs in place of a human.
 
     Attributes:
         off: The actions that are disabled.

@@ -11,9 +11,9 @@ def campaign(raft: Raft, *, pre: bool, force: bool = False) -> None:
     """Start an election, if this node is allowed to.
 
     Args:
-        pre: Whether to run a pre-vote first (thesis §9.6).
-        force: Whether this is a leadership transfer, in which voters ignore the leader's lease (thesis
-            §3.10).
+        pre: Whether to run a pre-vote first (Ongaro's Raft thesis, §9.6).
+        force: Whether this is a leadership transfer, in which nodes vote even if they have recently heard from the
+            leader (Ongaro's Raft thesis, §3.10).
     """
     if raft.role == Role.LEADER or not raft.promotable or raft.log.unapplied_config_change():
         return
@@ -26,7 +26,7 @@ def campaign(raft: Raft, *, pre: bool, force: bool = False) -> None:
     context = FORCE if force else b""
     for node in raft.config.electorate:
         if node == raft.id:
-            # This node's own vote counts only once it is on disk.
+            # Send this node's own vote as a message to itself, so that it counts only once it is on disk.
             raft.send(Message(reply, to=node, term=term))
             continue
         raft.counters.vote_requests_sent += 1

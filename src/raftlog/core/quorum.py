@@ -3,8 +3,8 @@
 The committed index is the median of the voters' match indices, which takes O(n log n) for n voters. A vote is
 counted in O(n).
 
-A joint configuration consists of two majorities that must both agree (thesis §4.3). An empty set of voters
-commits everything and wins every vote, so joining it with another set gives that set's result.
+A joint configuration consists of two majorities that must both agree (Ongaro's Raft thesis, §4.3). An empty set of
+voters commits everything and wins every vote, so joining it with another set gives that set's result.
 """
 
 from __future__ import annotations
@@ -50,12 +50,15 @@ def majority_vote(voters: Iterable[int], votes: Mapping[int, bool]) -> VoteResul
 
 
 def joint_committed(incoming: Iterable[int], outgoing: Iterable[int], matched: Mapping[int, int]) -> int:
-    """Return the highest index that both majorities have stored. Source: thesis §4.3."""
+    """Return the highest index that a majority of each voter set has stored (Ongaro's Raft thesis, §4.3)."""
     return min(majority_committed(incoming, matched), majority_committed(outgoing, matched))
 
 
 def joint_vote(incoming: Iterable[int], outgoing: Iterable[int], votes: Mapping[int, bool]) -> VoteResult:
-    """Return the state of a joint vote, which is won if both majorities win and lost if either loses (thesis §4.3)."""
+    """Return the state of a vote in a joint configuration (Ongaro's Raft thesis, §4.3).
+
+    The vote is won if it is won in both voter sets, and lost if it is lost in either.
+    """
     first, second = majority_vote(incoming, votes), majority_vote(outgoing, votes)
     if first == second:
         return first

@@ -1,4 +1,4 @@
-"""The interface through which the core reads the stored log, and an in-memory implementation of it."""
+"""The interface through which the Raft core reads the stored log, and an in-memory implementation of it."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def limit_bytes(entries: Sequence[Entry], bytes_max: int) -> Sequence[Entry]:
 
 
 class MemoryStorage:
-    """An in-memory log, for the simulator and for tests. It is also the reference model for the WAL's storage."""
+    """An in-memory log, for the simulator and for tests. It is also the reference model for the on-disk log."""
 
     def __init__(self) -> None:
         self.hard = HardState()

@@ -20,7 +20,7 @@ from raftlog.security.users import User, Users
 
 SASL_HANDSHAKE, SASL_AUTHENTICATE = 17, 36
 MECHANISMS: Final = (SHA_256, SHA_512, "PLAIN")
-"""The supported SASL mechanisms, which are used only over TLS. PLAIN is for clients whose SCRAM is broken."""
+"""The supported SASL mechanisms, which are used only over TLS. PLAIN is for clients with a SCRAM bug."""
 _WRONG: Final = "wrong user name or password"
 _OLD_CLIENT: Final = (
     "invalid SCRAM nonce, as sent by librdkafka before 2.6.1; upgrade the client, or use the PLAIN mechanism"

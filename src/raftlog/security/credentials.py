@@ -1,4 +1,7 @@
-"""Loads the TLS contexts and the users from the files in `[security]`. They can be reloaded at run time."""
+"""Loads the TLS contexts and the users from the files that the `[security]` section names.
+
+The files can be reloaded at run time.
+"""
 
 from __future__ import annotations
 

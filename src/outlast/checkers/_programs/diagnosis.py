@@ -53,7 +53,7 @@ def described_waits(record: ProgramRecord, waits: Sequence[SocketWait]) -> str:
 
 
 def cause_in_program(record: ProgramRecord, rule: str, sentence: str, *, permanent: bool = True) -> Cause:
-    """Return a cause with the advice for the program's driver."""
+    """Return a ``Cause`` whose remedy is tailored to the database drivers that the user's program uses."""
     drivers = record.steady_state.drivers if record.steady_state else ()
     return Cause(rule, sentence, remedy=advice(rule, drivers), permanent=permanent)
 

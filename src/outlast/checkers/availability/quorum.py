@@ -33,15 +33,17 @@ TAKING: Final[Mapping[str, Mapping[str, JSON]]] = {
     "process_stop": {},
     "stop_all_start_all": {},
 }
-"""The faults that cut their targets off from all other nodes, each with the parameters that it needs to do so."""
+"""The faults that make their targets unavailable to all other nodes.
+
+Each fault's name maps to the parameter values that it must have for that effect.
+"""
 
 
 def windows_without_majority(history: History) -> list[tuple[int, int]]:
     """Return the (start, end) periods, in nanoseconds, in which faults had removed at least half of the nodes.
 
-    Only faults that took effect count. A period begins once the last of these faults has been injected, and ends
-    when the first of them ends or begins to be healed. The nodes are all those that were observed or that the
-    final read compared.
+    Only faults that took effect count. A fault removes its targets from the time it has been injected until it ends
+    or begins to be healed. The nodes are all those that were observed or that the final read compared.
     """
     nodes = {seen.node for seen in history.observations if seen.source == "node"}
     if history.final is not None:
@@ -119,7 +121,7 @@ class NoMajority:
 
 @dataclass(frozen=True, slots=True)
 class WritableAgain:
-    """Checks the time from the restoration of a majority to the next acknowledged write that survived."""
+    """Checks the time from the restoration of a majority to the next acknowledged write that was not lost later."""
 
     workload: str
     limit: float

@@ -1,4 +1,7 @@
-"""Evaluates the parts of a cause rule that depend on the run's settings: conditions, advice and timers."""
+"""Evaluates the conditions, advice and timers of a ``CauseRule`` against the settings of a run.
+
+A ``CauseRule`` recognises one known cause of a failed check.
+"""
 
 from __future__ import annotations
 
@@ -33,11 +36,12 @@ def remedy_text(
     """Return the advice that the cluster does not follow yet, or None.
 
     Args:
-        remedy: A rule's remedy.
+        remedy: The advice of the rule that diagnosed a failure. It is either plain text, which is returned
+            unchanged, or pieces that each apply only with certain settings.
         settings: The run's settings.
-        is_complete: Whether a missing setting is known to be unset. Otherwise its value is unknown. Pieces of
-            advice may contradict each other, so only the first piece that depends on an unknown setting is given,
-            with a caveat.
+        is_complete: True if a key that ``settings`` lacks is known to be unset, and False if its value is unknown.
+            Pieces of advice that depend on unknown values may contradict each other, so only the first of them is
+            returned, with a caveat.
     """
     if remedy is None or isinstance(remedy, str):
         return remedy
@@ -60,7 +64,7 @@ def risk_text(
 def moves_of(
     remedy: str | Sequence[RemedyPart] | None, settings: Mapping[str, str], *, is_complete: bool
 ) -> dict[str, str]:
-    """Return the direction in which the advice that ``remedy_text`` gives moves each setting."""
+    """Return "raise" or "lower" for each setting that the advice from ``remedy_text`` changes in that direction."""
     if remedy is None or isinstance(remedy, str):
         return {}
     pieces, _ = _applicable(remedy, settings, is_complete=is_complete)

@@ -1,9 +1,9 @@
-"""Checks a set whose reads return all its elements, for lost, stale, unexpected and duplicated elements.
+"""Finds lost, stale, unexpected and duplicated elements in a history in which each read returns the whole set.
 
 An element is *known* from the time at which its add was acknowledged or a read that saw it returned. A read
-*misses* the element if it began after that time and does not return it, unless a remove may have taken effect
-by then. A missed element is stale if a possibly later read, or the final read, returned it again. Otherwise
-it is lost.
+*misses* the element if it began after that time and does not return it, unless a remove may have taken effect by
+then. A missed element is stale if the final read returned it, or if a read that completed after the last miss began
+did. Otherwise it is lost.
 
 Each read is compared with all elements, so the cost is O(reads · elements).
 
@@ -113,10 +113,13 @@ class SetFull:
 
 @dataclass(slots=True)
 class _Set:
-    """The state of one set. The arrays are indexed by element code, and their times are event positions.
+    """The state of one set.
+
+    The arrays are indexed by each element's number in ``codes``. Times are positions in the history's order of
+    events.
 
     Attributes:
-        codes: The code of each element.
+        codes: The array index of each element.
         begun: When the element's first add was invoked.
         known: When the element was first known to be in the set.
         removed: When its first remove was invoked.

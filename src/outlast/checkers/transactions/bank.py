@@ -21,8 +21,8 @@ class Bank:
     """Checks that every read of all balances adds up to the same total.
 
     Attributes:
-        total: The expected total. If it is None, each bank uses the total of its first read that has every
-            balance.
+        total: The expected total. If it is None, the total of the first read that shows every balance is expected.
+            Reads with different keys are of independent banks, each with its own total.
         negative_allowed: Whether a balance may be below 0.
     """
 

@@ -307,7 +307,8 @@ def _cell(item: Mapping[str, JSON], key: str) -> str:
     if key == "about" and isinstance(reason := item.get("available"), str):
         return f"{value} [unavailable: {reason}]"
     if key == "description" and "scope" in item:
-        # The default of a drill's `cluster` is omitted, because it is not in the format that a file uses.
+        # Show no default for a drill's `cluster` setting, because that default is not in the format that a drill
+        # file uses.
         default = "" if item.get("key") == "cluster" else _cell(item, "default")
         return f"{value} [{item['scope']} setting{default and f'; default: {default}'}]"
     if (key, value) == ("verdict", "runs"):

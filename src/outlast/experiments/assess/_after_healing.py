@@ -11,9 +11,11 @@ from outlast.experiments.assess.timeline import Document
 
 
 def recovery_s(report: Document, experiment: Experiment) -> float | None:
-    """Return the seconds of the longest outage that came after the faults were healed.
+    """Return how many seconds the run's longest outage continued after the faults were healed.
 
-    Return None if the outage must be judged as a whole, or if the report has no outage or no healed fault.
+    Return None if the report has no outage or no healed fault. Also return None if the outage must be judged by its
+    full length: the experiment has no limit for the time after healing, or the outage exceeds the failure's own
+    ``outage_s`` limit.
     """
     gap = _longest_gap(report)
     if experiment._after_healing_s is None or gap is None:
@@ -38,7 +40,7 @@ def is_late(report: Document, experiment: Experiment) -> bool:
 
 
 def rejudged(check: Document, report: Document, experiment: Experiment) -> Document:
-    """Return an outage check as failed if it passed although the recovery after healing was too slow.
+    """Change a passed ``outage`` check to ``fail`` if the recovery after healing was too slow.
 
     On an overloaded machine, the verdict becomes ``invalid`` instead. Any other check is returned unchanged.
     """

@@ -1,4 +1,4 @@
-"""The warnings that follow from the runs of an assessment."""
+"""Builds an assessment's warnings from the outcomes of its runs."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from outlast.history._lab_differences import FAILING_ARCHIVER
 
 
 def run_caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
-    """Yield the warnings that follow from the runs."""
+    """Yield an assessment's warnings, such as errors in its runs, things left unchecked and risks of a partial fix."""
     runs = [run for case in cases for run in case.first.outcomes]
     if cluster_errors := [run.error for run in runs if run.is_cluster_error]:
         what = "The cluster does not start" if cannot_start(listed(cases)) else "A run ended with an error"
@@ -35,7 +35,11 @@ def run_caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
 
 
 def _side_effects(cases: Sequence[FailureCase]) -> Iterator[str]:
-    """Yield a warning for each finding that appeared only with an earlier, incomplete version of the fix."""
+    """Yield a warning for each new problem that applying only a part of the recommended fix would cause.
+
+    The fix is built up and tested in rounds. A problem is new if an earlier round found it and the runs without the
+    fix did not.
+    """
     known = {(finding.case.experiment.drill.name, finding.kind) for finding in failing(cases)}
     for earlier in rounds_of(cases)[:-1]:
         for finding in failing(list(earlier.cases.values())):

@@ -35,11 +35,14 @@ _OF_THE_CLUSTER: Final = ("recovery", "rejoin", "still_works", "replicas_equal")
 
 
 def program_experiment(failure: ProgramFailure, rto_s: float | None) -> Experiment:
-    """Return a failure's experiment. Raises ConfigError or UnavailableError if a lab cannot run it."""
+    """Return the experiment (a drill, its cluster and its limits) that tests the user's program under a failure.
+
+    Raises ConfigError or UnavailableError if a lab cannot run it.
+    """
     experiment = experiment_of(failure.mode, failure.spec, rto_s)
     drill, limit_s = experiment.drill, experiment.outage_limit_s + failure.commit_wait_s
-    # If a fault is held until the clients recover, it extends the run by itself. Otherwise the duration must cover
-    # the outage limit.
+    # With `unaided`, a fault stays active until the clients recover, which extends the run automatically. Otherwise
+    # the duration must cover the outage limit.
     is_held = drill.unaided and any(entry.fault for entry in drill.timeline)
     duration_s = drill.timeline[0].at_s + (experiment.model_s if is_held else limit_s + _PAST_LIMIT_S)
     # Set no limit on lost writes: the default already allows none, and an explicit limit would leave a read-only
@@ -78,7 +81,8 @@ def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcom
     found = _sightings(failed, report, usual.found)
     open_kinds = set(FindingKind) if is_spoiled else {kind for kind in map(_kind, undecided) if kind}
     if any(_kind(check) is FindingKind.SLOW_RECOVERY for check in failed):
-        # The slow recovery is not ruled out: it may have been merged into another finding with the same cause.
+        # `_sightings` omits a slow recovery that has the same cause as a program error. Mark it as undecided, so
+        # that its absence from `found` does not count as a pass.
         open_kinds.add(FindingKind.SLOW_RECOVERY)
     undecided.sort(key=lambda check: check["name"] not in _OF_THE_EXPERIMENT)
     return replace(
@@ -142,7 +146,10 @@ def _sightings(
 
 
 def _of_cluster(sighting: Sighting, check: Document, report: Document) -> Sighting:
-    """Return a finding whose cause was not found in the program, without advice on the cluster's settings."""
+    """Adapt a finding for which no cause was found in the user's program.
+
+    Its advice is replaced, because an assessment of a program does not propose cluster settings.
+    """
     down_s = report.get("connect_outage_s") or 0.0
     if _kind(check) is FindingKind.SLOW_RECOVERY and down_s > check["limit"]:
         return replace(

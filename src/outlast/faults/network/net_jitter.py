@@ -15,8 +15,8 @@ from outlast.systems.base import Cluster
 _ON = (True, "true", "on", "yes")
 _OFF = (False, "false", "off", "no")
 _COUNT = 100
-# The probe's duration, as a multiple of the jitter. In that time the smoothly varying delay picks 12 new
-# random values.
+# How long `judge` aims to send test packets, as a multiple of the jitter. Without `reorder`, the delay drifts
+# smoothly between random values, and picks 12 new values in that time.
 _SPAN_JITTERS = 24
 _INTERVAL_MS_MIN, _INTERVAL_MS_MAX = 1.0, 30.0
 _SPREAD_SHARE = 0.5
@@ -66,8 +66,8 @@ class NetJitter(LinkFault):
         evidence = f"{link}: latency is {least:.1f} to {most:.1f} ms{was(was_ms)}"
         if not asked.reorder:
             return Effect(varies, evidence)
-        # Datagrams sent further apart than the jitter rarely overtake each other, so seeing no reordering is
-        # then inconclusive.
+        # If the interval between test packets exceeds the jitter, they rarely overtake each other. A lack of
+        # reordering is then inconclusive (None).
         overtakes = measured.overtaken > 0 or (None if interval_ms > asked.jitter_ms else False)
         return Effect(
             overtakes if varies else False,

@@ -1,4 +1,4 @@
-"""Reads Plume's text format, which PolySI, IsoVista and AWDIT also use.
+"""Reads histories in the text format of the isolation checker Plume, which PolySI, IsoVista and AWDIT also use.
 
 Each line is ``r(key,value,session,transaction)`` or ``w(…)``. Transaction -1 marks an aborted transaction:
 its writes did not happen, and its reads are ignored. A read of 0 saw the initial state, unless some

@@ -1,4 +1,7 @@
-"""The client for an agent: starts and signals the programs of a host or lab, and reads and writes its files."""
+"""Starts and signals the programs of a host or lab, and reads and writes the files in its directory.
+
+Programs are controlled through the agent, Outlast's init process on that host or lab.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ PASSFILE: Final = "pgpass"
 
 
 class HostProcess:
-    """A program that is running on a host. The host's agent sends a message when it exits."""
+    """A program that is running on a host. The host's agent (init process) sends a message when the program exits."""
 
     def __init__(self, pid: int, channel: RequestClient) -> None:
         self.pid = pid
@@ -50,7 +53,7 @@ class HostProcess:
 
 
 class Programs:
-    """A client that starts and controls programs through the agent of one host or lab.
+    """A client that starts and controls programs through the agent (init process) of one host or lab.
 
     Args:
         folder: The directory of the host or lab, which contains the agent's socket.
@@ -106,7 +109,8 @@ class Programs:
         channel = RequestClient(self.folder / INIT_SOCKET)
         clock = HostClock(self.folder)
         follows = clock.exists and program.host_time
-        # exec a new interpreter, because a fork of the init process would not load the clock library
+        # A Python module normally runs in a fork of the init process. If it must see the host's own clock, start a
+        # new interpreter instead, because a fork would not load the library that fakes the time.
         anew = follows and program.module
         argv = [*(sys.executable, "-m", CALLED, program.name), *program.argv] if anew else program.argv
         time = clock.environment() if follows else {}

@@ -28,7 +28,7 @@ _NOTHING_KEPT: Final = frozenset({16, 22, 25, 27, 82})
 
 
 def group_client(config: WorkerConfig, number: int) -> ProtocolClient:
-    """Return a consumer group member if ``number`` is below the number of members, and otherwise a producer."""
+    """Return the workload's client with index ``number``. The first clients are group members, the rest producers."""
     if number < members_of(config.params, config.clients):
         return KafkaMember(config)
     return KafkaLog(config, number)
@@ -139,9 +139,8 @@ class KafkaMember:
                 self._places[partition] = start
                 values, after = await self._read(partition, start)
         except (OSError, TimeoutError, ValueError) as trouble:
-            return Reply(
-                Outcome.FAIL, error=str(trouble) or "no response", keep=False
-            )  # the operation definitely failed, because no offset commit was sent
+            # The operation definitely failed, because no offset commit was sent.
+            return Reply(Outcome.FAIL, error=str(trouble) or "no response", keep=False)
         if after == start:
             return Reply(Outcome.OK)
         taken = json.dumps([partition, start, after, values, self._own.generation])

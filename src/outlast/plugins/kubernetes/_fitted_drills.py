@@ -14,16 +14,24 @@ from outlast.plugins.kubernetes.operators.cloudnative import _outage_s
 LOG: Final = logging.getLogger(__name__)
 
 RATE_PER_S_MAX: Final = 40.0
-"""The highest built-in write rate. Each write costs about 1.5 ms of CPU in kubectl, the API server and a kubelet."""
+"""The cap on a built-in drill's write rate on Kubernetes.
+
+Each write costs about 1.5 ms of CPU in kubectl, the API server and a kubelet.
+"""
 CLIENTS_MAX: Final = 4
-"""The highest built-in number of clients. It is low because each one repeats its TLS login throughout an outage."""
+"""The cap on a built-in drill's number of clients on Kubernetes.
+
+It is low because each client repeats its TLS login throughout an outage.
+"""
 PARTITION: Final = "primary-partition"
 LIVENESS_S: Final = 30
-"""The default of ``livenessProbeTimeout``."""
+"""The default of CloudNativePG's ``livenessProbeTimeout``, in seconds."""
 
 
 def lightened(drill: DrillSpec, shipped_keys: Collection[str]) -> DrillSpec:
-    """Return the drill with its built-in rate and number of clients lowered to what the relay can carry.
+    """Return the drill with its built-in rate and number of clients capped for Kubernetes.
+
+    The clients connect through kubectl and a relay pod, which can carry only a light load.
 
     Args:
         shipped_keys: The keys that still had their built-in values when the drill was loaded. They are passed
@@ -36,8 +44,8 @@ def lightened(drill: DrillSpec, shipped_keys: Collection[str]) -> DrillSpec:
         load = replace(load, rate_per_s=RATE_PER_S_MAX)
         changes.append(f"{RATE_PER_S_MAX:g} writes per second instead of {usual.rate_per_s:g}")
     if "workload.append.clients" in shipped_keys and usual.clients.follow > CLIENTS_MAX:
-        # Pinned clients are dropped: the cluster pins a session to each pod anyway, at a rate that does not flood the
-        # standbys' logs.
+        # This also drops the drill's pinned clients (one for each node). On Kubernetes, Outlast keeps a session on
+        # each pod anyway, at a rate that does not flood the standbys' logs.
         load = replace(load, clients=ClientsSpec(follow=CLIENTS_MAX))
         changes.append(f"{CLIENTS_MAX} clients instead of {usual.clients.follow}")
     if not changes:
@@ -47,17 +55,19 @@ def lightened(drill: DrillSpec, shipped_keys: Collection[str]) -> DrillSpec:
 
 
 def lengthened(drill: DrillSpec, outage_s: float) -> DrillSpec:
-    """Return the drill with a built-in partition that lasts until CloudNativePG has had time to fence the primary.
+    """Lengthen the built-in primary-partition drill, so that CloudNativePG has time to fence the primary.
 
-    The isolated primary runs until its liveness probe fails. The kubelet then starts a smart shutdown, which
-    waits for the open sessions. Raises UnavailableError if the user's duration is too short.
+    The isolated primary runs until its liveness probe fails. The kubelet then starts a smart shutdown, which waits
+    for the open sessions. Any other drill is returned unchanged. Raises UnavailableError if the user's duration is
+    too short.
     """
     if drill.name != PARTITION or len(drill.timeline) != 1 or "timeline.0.heal" not in drill.shipped_keys:
         return drill
     usual, (entry,) = load_drill(PARTITION), drill.timeline
     if isinstance(entry.heal, str) or replace(entry, at_s=usual.timeline[0].at_s) != usual.timeline[0]:
         return drill  # the user has chosen another fault
-    # Allow at least the operator's default outage, because the cluster file's outage_s may be the user's lower RTO.
+    # Allow at least the downtime that CloudNativePG's default timeouts imply. The `outage_s` from the cluster file
+    # may be shorter, because the user may have set it to their recovery time objective.
     heal_s = LIVENESS_S + max(outage_s, _outage_s({}))
     duration_s = drill.duration_s
     if "duration" in drill.shipped_keys:

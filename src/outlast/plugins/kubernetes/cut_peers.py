@@ -1,4 +1,4 @@
-"""The addresses by which a pod reaches its peers and its DCS, and the rules that cut them."""
+"""The addresses by which a pod reaches its peers and its DCS, and the firewall rules that block that traffic."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class PodLink:
 
     Attributes:
         rule: The firewall rule, with addresses instead of names.
-        server: The peer's address and port for a probe, or None if the link cannot be probed.
+        server: The peer's address and port, for testing whether the link is blocked. None if it cannot be tested.
     """
 
     peer: str
@@ -39,7 +39,7 @@ class PodLink:
 
 @dataclass(frozen=True, slots=True)
 class PodPeers:
-    """The addresses and ports that stay constant during a fault.
+    """The addresses and ports of a pod's peers that stay constant during a network fault, unlike pod addresses.
 
     Attributes:
         ports: PostgreSQL's port in each node's pod.
@@ -47,7 +47,8 @@ class PodPeers:
             address, not a peer's.
         primary_service: The name of the Service that routes to the primary. It may have no selector.
         dcs_name: The name of the DCS in messages.
-        operator: The addresses of an operator that asks the pods for their state. It is cut off with the DCS.
+        operator: The addresses of a Kubernetes operator that polls the pods for their state. A rule that blocks the
+            DCS blocks these addresses too, unless the user limited the rule to certain ports.
     """
 
     ports: Mapping[str, int]
@@ -64,7 +65,7 @@ class PodPeers:
     def links(
         self, rules: Sequence[Rule], target: str, pods: Mapping[str, Pod], *, usual_ports: bool
     ) -> list[PodLink]:
-        """Resolve rules that use node names into the target's links, with the pods' current addresses.
+        """Return the links of the node ``target`` to block, by replacing the names in ``rules`` with addresses.
 
         Args:
             usual_ports: Whether the rules' ports are defaults rather than the user's choice. If so, this cluster's
@@ -119,8 +120,8 @@ def is_ipv4(address: str) -> bool:
 async def api_endpoints(kubectl: Kubectl) -> list[Server]:
     """Return the API server's endpoints, which Patroni may use instead of its Service. Raises UnavailableError.
 
-    A role that is limited to one namespace may be unable to read them. The API's discovery document then
-    provides one endpoint. Because there may be others, ``ANY_SERVER`` is added with the same port.
+    A role that is limited to one namespace may be unable to read them. The API's discovery document then provides
+    one endpoint. Because there may be others, the wildcard address ``ANY_SERVER`` is added with the same port.
     """
     try:
         listed = await kubectl.raw(

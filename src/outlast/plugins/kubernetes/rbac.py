@@ -11,14 +11,17 @@ from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFai
 from outlast.plugins.kubernetes.spec import KubernetesSection
 
 CONNECT: Final = "connect"
-"""The action that every command needs: watching the pods, reading the password and starting the relay."""
+"""The key in ``needs`` for the permissions that every command requires.
+
+They allow Outlast to watch the pods, read the password and start its relay pod, which forwards its connections.
+"""
 CONTAINERS: Final = "containers"
-"""The action of adding ephemeral containers.
+"""The key in ``needs`` for the permissions to add ephemeral containers.
 
 The faults that use these containers run their own check: a dry run, which also passes through admission control.
 """
 REPORTS: Final = "reports"
-"""The action of collecting pod logs and Events for a run."""
+"""The key in ``needs`` for the permissions to collect pod logs and Events for a run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,7 +85,7 @@ _SCALE_OPERATOR: Final = (
 
 
 def needs(section: KubernetesSection) -> Mapping[str, tuple[Permission, ...]]:
-    """Return what CONNECT needs, and what each action and fault needs on top of that."""
+    """Return the required permissions by action or fault name. Each also requires those listed under ``CONNECT``."""
     secret = (Permission("get", "secrets", name=section.secret),) if section.secret else ()
     service = (Permission("get", "services", name=section.service),) if section.service else ()
     pods = (Permission(verb, "pods") for verb in ("get", "list", "watch", "create", "delete"))
@@ -148,7 +151,8 @@ async def _denied(kubectl: Kubectl, wanted: Collection[Permission]) -> set[Permi
     try:
         answers = (await kubectl.run(*arguments, stdin=json.dumps(reviews).encode())).split()
     except KubectlError as error:
-        if error.failure is KubectlFailure.FORBIDDEN:  # a proxy may block only the review
+        # A proxy may forbid the access review and still allow the real requests, so assume that nothing is denied.
+        if error.failure is KubectlFailure.FORBIDDEN:
             return set()
         raise
     if len(answers) != len(asked):

@@ -16,7 +16,7 @@ _CONFIG: Final = re.compile(r"\bpatroni(?:\.py)? (/\S+\.ya?ml)")
 
 
 def rest_login(project: str) -> tuple[str, str] | None:
-    """Return the user name and password, or None. Raises UnavailableError.
+    """Return the user name and password of Patroni's REST API in a Compose project, or None. Raises UnavailableError.
 
     As in Patroni, environment variables take precedence over the configuration file.
     """

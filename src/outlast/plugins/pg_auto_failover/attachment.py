@@ -1,7 +1,7 @@
 """Discovers your pg_auto_failover cluster through its monitor, and requests switchovers from the monitor.
 
-One monitor may serve many clusters. Each cluster is a group in a formation, and its scope is written
-``FORMATION/GROUP``.
+One monitor may serve many clusters. Each cluster is a group in a formation. Outlast identifies it by the string
+``FORMATION/GROUP``, which it calls the scope.
 
 Source: pg_auto_failover's functions in the schema ``pgautofailover``.
 """

@@ -67,7 +67,8 @@ def pgpool_conf(spec: ClusterSpec, own: Mapping[str, str], release: Release | No
         release: The Pgpool-II release that will read the file. The default is the cluster's.
 
     Raises:
-        UnavailableError: The cluster uses the watchdog or the lease, which need a lab's agents.
+        UnavailableError: The cluster uses the watchdog or ``pgpool.primary_lease``. Both rely on helper programs
+            that Outlast runs only in a lab.
     """
     if settings.uses_watchdog(spec):
         raise UnavailableError(

@@ -23,9 +23,10 @@ _FATAL: Final = re.compile(r"FATAL:\s+(?P<words>.*?parameter \"(?P<name>\w+)\".*
 def refusals(parameters: Mapping[str, object]) -> dict[str, str]:
     """Return the reason for each setting that Pgpool-II rejects, by name.
 
-    Pgpool-II has no option to validate a file. However, ``pgpool reload`` parses the file before it looks for
-    a running instance, and stops at the first invalid value. The cost is one run of a few milliseconds for
-    each invalid value, plus one. If Pgpool-II is not installed, only the backend flags are checked.
+    Pgpool-II has no option to validate a file. However, ``pgpool reload`` parses the file before it looks for a
+    running instance, and stops at the first invalid value. The command is therefore repeated, each time without the
+    value that it rejected, until it reports no more. Each attempt takes a few milliseconds. If Pgpool-II is not
+    installed, only the backend flags are checked.
     """
     refused_by_name = dict.fromkeys(unknown(parameters), "unknown Pgpool-II setting in the installed release")
     # Check the flags here, because Pgpool-II's own error does not name the setting.

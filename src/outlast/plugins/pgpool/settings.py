@@ -28,7 +28,10 @@ WATCHDOG_PORT: Final = 9000
 HEARTBEAT_PORT: Final = 9694
 PCP_USER: Final = "pcpadmin"
 AGENT_USER: Final = "agent"
-"""The name under which the agents' shared token is stored as a password. It is not a PostgreSQL role."""
+"""The user name under which a lab stores the token that Outlast's agent processes on the hosts share.
+
+It is not a PostgreSQL role.
+"""
 
 MARGIN_S: Final = 5.0
 CONF: Final = "pgpool.conf"
@@ -36,7 +39,10 @@ ALONE_CONF: Final = "alone.conf"
 """A copy of pgpool.conf with the watchdog disabled, for the REST API's ``watchdog/stop``."""
 
 COMMAND: Final = "command.sh"
-"""A shell script that runs Outlast's commands. It exists because not every path can be quoted in pgpool.conf."""
+"""The wrapper script through which Pgpool-II runs Outlast's commands, such as the failover command.
+
+pgpool.conf names this script instead of the real program, because not every path can be quoted in that file.
+"""
 
 HBA: Final = "pool_hba.conf"
 PCP_CONF: Final = "pcp.conf"
@@ -51,7 +57,11 @@ The value imitates a naive failover script, to show the consequences. See docs/c
 """
 
 LEASE: Final = "primary_lease"
-"""Outlast's own setting in the ``pgpool`` section: the seconds that a primary may run without a lease renewal."""
+"""The name of a setting in the ``pgpool`` section that Outlast implements, not Pgpool-II.
+
+Its value is the length of a lease in seconds. The primary runs only while a majority of the Pgpool-II instances
+keep renewing that lease, so an unreachable primary is fenced. See lease.py.
+"""
 
 HEARTBEATS: Final[Mapping[str, Mapping[str, str]]] = {
     "default": {"wd_heartbeat_keepalive": "2", "wd_heartbeat_deadtime": "30"},
@@ -101,12 +111,15 @@ def own_parameters(spec: ClusterSpec) -> dict[str, str]:
 
 
 def lease_s(spec: ClusterSpec) -> int:
-    """Return the duration of the primary's lease, or 0 if there is none. Raises ValueError if it is not an integer."""
+    """Return ``pgpool.primary_lease``, or 0 if it is not set. Raises ValueError if it is not an integer.
+
+    The value is the number of seconds that a primary may run after the Pgpool-II instances last confirmed its role.
+    """
     return int(str(PGPOOL.of(spec).get(LEASE, 0)))
 
 
 def uses_watchdog(spec: ClusterSpec) -> bool:
-    """Return whether the balancers form a watchdog, which they do if there is more than one."""
+    """Return whether Pgpool-II's watchdog is used, which is the case if there are several Pgpool-II instances."""
     return len(balancers(spec)) > 1
 
 
@@ -155,7 +168,11 @@ def health_checks(spec: ClusterSpec) -> dict[str, int]:
 
 
 def outage_model(spec: ClusterSpec) -> OutageModel:
-    """Return the expected downtime: one health check period, all of a check's attempts, the lease and a margin."""
+    """Return the expected downtime of a failover.
+
+    It is the sum of one health check period, all attempts of a failing check, a margin and, if ``primary_lease`` is
+    set, the wait for the old primary's lease to expire.
+    """
     checks = pace(spec)
     seen_s = checks.period_s + (checks.retries + 1) * checks.timeout_s + checks.retries * checks.delay_s
     lease = f"{LEASE} {lease_s(spec)} s + " if lease_s(spec) else ""
@@ -196,7 +213,10 @@ def _is_number(value: object) -> TypeGuard[int]:
 
 
 def parameters(spec: ClusterSpec) -> dict[str, str]:
-    """Return Outlast's settings that also apply outside a lab. They do not include the user's settings."""
+    """Return the pgpool.conf settings that Outlast generates both for labs and for exported files.
+
+    The user's settings are not merged in, except for the health check timing.
+    """
     lines: dict[str, str] = {
         "backend_clustering_mode": "streaming_replication",
         "listen_addresses": "*",
@@ -215,7 +235,7 @@ def parameters(spec: ClusterSpec) -> dict[str, str]:
         "load_balance_mode": "on",
         "statement_level_load_balance": "on",
         "log_min_messages": "log",
-        # This is Pgpool-II's default. A primary that dies during the replication check stalls the failover.
+        # Keep Pgpool-II's default period. A primary that dies during this replication check stalls the failover.
         "sr_check_period": "10",
         "sr_check_user": SUPERUSER,
         "sr_check_database": "postgres",

@@ -41,7 +41,10 @@ class RepmgrAttachment(ManagerAttachment):
     async def read_configuration(
         self, access: ManagerAccess, primary: pg.Connection, live: LiveConfiguration
     ) -> None:
-        """Read the witness, priorities and locations, if the servers use repmgr and this user can read its table."""
+        """Add each node's priority and location, and any repmgr witness server, to ``live``.
+
+        Do nothing if the primary shows no sign of repmgr. Add a warning if ``repmgr.nodes`` cannot be read.
+        """
         if not await pg.fetch_within(primary, _HAS_TRACE, _TIMEOUT_S):
             return
         live.system, live.unseen = self.name, {}

@@ -1,4 +1,7 @@
-"""The server parameters and the simulated operator's timing for a cluster without a manager."""
+"""The server parameters and failover timing of a plain streaming replication cluster.
+
+Such a cluster has no manager, so Outlast simulates an operator who probes the primary and promotes a standby.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ MARGIN_S: Final = 5.0
 
 @dataclass(frozen=True, slots=True)
 class OperatorPace:
-    """The timing of the simulated operator.
+    """The timing of the simulated operator, who probes the primary and promotes a standby when the primary fails.
 
     Attributes:
         look_s: The interval between probes.

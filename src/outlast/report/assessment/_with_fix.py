@@ -1,4 +1,7 @@
-"""Formats the recommended change: its settings, each failure's result with it, and the command that applies it."""
+"""Formats the configuration change that an assessment recommends.
+
+This covers the changed settings, each failure's result after the change, and the command that applies the change.
+"""
 
 from __future__ import annotations
 
@@ -87,7 +90,9 @@ def only_with_fix(assessment: Assessment) -> list[TestedFailure]:
 
 
 def apply_command(assessment: Assessment) -> str:
-    """Return the command that applies the patch, or "" if there is no patch or the assessment ran in place.
+    """Return the command that applies the patch, or "" if there is none.
+
+    The result is also "" if the failures were injected into the user's own cluster, where no fix can be tried.
 
     The command needs ``--unidiff-zero``, because a hunk next to a password has no context lines.
     """

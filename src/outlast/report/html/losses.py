@@ -1,4 +1,4 @@
-"""Groups a run's lost writes by the node that acknowledged them, their timeline, and the cause of the loss."""
+"""Groups a run's lost writes by the node that acknowledged them, their PostgreSQL timeline, and the cause."""
 
 from __future__ import annotations
 

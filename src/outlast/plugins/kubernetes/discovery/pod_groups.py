@@ -23,13 +23,19 @@ from outlast.plugins.kubernetes.relay_manifest import RELAY_LABEL
 from outlast.plugins.kubernetes.variables import readable
 
 KINDS: Final[Sequence[ClusterKind]] = (CloudNativePG(), Percona(), Crunchy(), Zalando(), PlainPatroni())
-"""A pod belongs to the first kind that recognises it, so plain Patroni follows the operators that run Patroni."""
+"""The kinds of cluster, in the order in which they are tried on a pod.
+
+The first match wins. Plain Patroni comes last, because it could also match the pods of operators that run Patroni.
+"""
 LISTED_MAX: Final = 12
 _SELECT: Final = "specify one of these clusters, or select its pods with --selector LABEL=VALUE"
 
 
 async def find_group(kubectl: Kubectl, source: KubernetesSource) -> PodGroup:
-    """Return a cluster's pods and resource. Unless exactly one matches, raise a ClusterError that lists candidates."""
+    """Return the pods of the cluster that ``source`` names, with its custom resource if it has one.
+
+    Unless exactly one cluster matches, raise a ClusterError that lists the candidates.
+    """
     selector = source.options.get("selector", "")
     pods = await _lasting_pods(kubectl, selector)
     groups = _groups(pods)
@@ -86,7 +92,11 @@ def _groups(pods: Sequence[Pod]) -> list[PodGroup]:
 
 
 def _also_called(group: PodGroup, name: str) -> bool:
-    """Return whether a name is an alias of a cluster without an operator: its pods' owner or a common label value."""
+    """Return whether ``name`` is another name for a cluster that has no Kubernetes operator.
+
+    It is if the owner of one of the pods, such as a StatefulSet, has that name, or if every pod has a label with
+    that value.
+    """
     return not group.kind.resource_type and (
         any(owner_of(pod)[1] == name for pod in group.pods)
         or all(name in pod.labels.values() for pod in group.pods)
@@ -95,7 +105,7 @@ def _also_called(group: PodGroup, name: str) -> bool:
 
 async def _no_match(kubectl: Kubectl, source: KubernetesSource, pods: Sequence[Pod]) -> ClusterError:
     async def resources(kind: ClusterKind) -> list[PodGroup]:
-        with contextlib.suppress(KubectlError):  # the operator is not installed, or its resources are denied
+        with contextlib.suppress(KubectlError):  # the operator is not installed, or access is denied
             return [
                 PodGroup(kind, resource["metadata"]["name"], ())
                 for resource in await kubectl.items(kind.resource_type)

@@ -36,9 +36,9 @@ _HAVE_METHODS: Final = ("bootstrap", "postgresql", f"{_DYNAMIC}.postgresql")
 """The sections that may also hold user-defined methods for bootstrapping or cloning a node."""
 _STORES: Final = ("consul", "etcd", "etcd3", "raft", "zookeeper")
 _UNMISTAKABLE: Final = ("", "bootstrap", "tags")
-"""The sections whose keys are unambiguous; "" is the top level of the file.
+"""The sections of patroni.yml whose key names are unambiguous; "" is the top level of the file.
 
-A stray key can be assigned to such a section even if the file lacks the section.
+Such a section can be suggested as the right location of a misplaced key even if the file lacks the section.
 """
 
 
@@ -50,8 +50,8 @@ class _StrayKey:
         at: The stray key and its location.
         targets: The settings that the user may have meant, all equally likely.
         right: The correct spelling if the key is misspelt, and otherwise "".
-        is_vital: Whether the key holds a setting that startup or failover needs and that is not set
-            elsewhere.
+        is_vital: Whether ignoring the key matters: startup or failover needs the intended setting, and it is not
+            set elsewhere.
     """
 
     at: FileSetting
@@ -200,7 +200,7 @@ def check_misspelt_keys(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_misplaced_keys(deployment: Deployment) -> Iterator[Problem]:
-    """Report a key that belongs in another section, unless its value is the effective value anyway."""
+    """Report a key that belongs in another section, unless Patroni already uses the same value for that setting."""
     defaults = {**SHARED_PARAMETERS, **_table()["defaults"]}
     for stray in _stray_keys(deployment):
         if not stray.targets or stray.right or any(target.kind == "environment" for target in stray.targets):
@@ -213,7 +213,8 @@ def check_misplaced_keys(deployment: Deployment) -> Iterator[Problem]:
             fix = partial(
                 with_key_moved, line=at.line or 1, key=str(at.path[-1]), path=target.path, value=at.value
             )
-            # Report the problem at the correct path, because the path decides the rollout steps.
+            # Report the problem under the path where the key belongs, because the steps for applying the fix to a
+            # running cluster are chosen by path.
             yield Problem(
                 replace(at, path=target.path), {"wrong": at.key, "place": target.key}, fix, stray.is_vital
             )

@@ -1,4 +1,6 @@
-"""Changes patroni.yml and the output of ``patronictl show-config``, and gives the ``patronictl`` commands.
+"""Applies a settings change to patroni.yml or to the saved output of ``patronictl show-config``.
+
+It also lists the ``patronictl`` commands that make the same change in a running cluster.
 
 Source: Patroni documentation, "Patroni configuration", "patronictl" and "Watchdog support".
 """

@@ -28,7 +28,7 @@ _CRUNCHY_TIMING: Final[Mapping[Path, str]] = {
     ("loop_wait",): "syncPeriodSeconds",
 }
 _CHART_DEPTH_MAX: Final = 5
-"""The deepest nesting at which chart values are searched for.
+"""The maximum nesting depth at which a YAML document is searched for a Helm chart's values.
 
 An Argo CD Application holds the values four levels down, and a chart dependency adds one level.
 """
@@ -77,7 +77,7 @@ class OperatorEditor(ConfigEditor):
 
 
 def _values(root: Path, mapping: dict[str, JsonValue], change: SettingsChange) -> dict[Path, JsonValue]:
-    """Return the values to set in ``mapping``, or nothing unless it is a cluster resource or chart values."""
+    """Return the values to set in ``mapping``, or {} if it is neither a cluster's resource nor Helm chart values."""
     kind, chart = mapping.get("kind"), str(root[-1]) if root else ""
     if kind == "postgresql":
         return _zalando(mapping, change)

@@ -45,7 +45,11 @@ def is_dynamic_config(keys: Collection[str]) -> bool:
 
 
 def read_live_config(document: Document, file: str, draft: Draft) -> None:
-    """Import the live dynamic configuration. Raises ConfigError for a second one, or for a node's file."""
+    """Import the live dynamic configuration into ``draft``.
+
+    Raises ConfigError if a live configuration was already imported, if the document is a node's own configuration
+    file, or if ``draft`` already has nodes.
+    """
     walk = Walk(document, draft, file)
     if (earlier := live_config(draft)) is not None:
         raise walk.at().error(

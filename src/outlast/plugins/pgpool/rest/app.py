@@ -1,7 +1,7 @@
 """The REST API's routes, tokens and errors. Every response is JSON, and an error has the form {"error", "hint"}.
 
 A token is a JSON Web Token (RFC 7519) that is valid for one hour. It is signed with a secret that only the
-balancer's host has.
+Pgpool-II instance's host has.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ NodeId = Annotated[int, Path(ge=0, lt=NODES_MAX, description="The backend's node
 
 
 def make_app(balancer: Balancer, login: Login) -> FastAPI:
-    """Return the API of a balancer."""
+    """Return the REST API application for one Pgpool-II instance."""
     app = FastAPI(
         title=f"Balancer {balancer.name}",
         version="1",

@@ -1,8 +1,9 @@
-"""Runs an application's processes on the clients' host.
+"""Runs the processes of the user's application on the host from which clients connect.
 
     python -m outlast.plugins.postgres._application.worker CONFIG.json [--setup]
 
-The application's environment and commands arrive in one variable, so that they are never written to a file.
+The application's environment and commands arrive in the environment variable ``OUTLAST_APPLICATION``, so that they
+are never written to a file.
 """
 
 from __future__ import annotations
@@ -40,13 +41,16 @@ DRAIN_SUFFIX: Final = ".drain"
 SAMPLES_SUFFIX: Final = ".samples"
 """The suffixes of two files beside the worker's configuration.
 
-The drain file tells the worker to stop the main process and keep the others running. The sample file receives the
-process samples.
+The drain file tells the worker to stop the main process and keep the others running. The worker writes its periodic
+samples of the application's processes to the samples file.
 """
 
 
 class Application(TypedDict):
-    """The commands and settings that the worker runs. ``runtime`` is the lab's runtime, or "" outside a lab."""
+    """The commands and settings that the worker runs.
+
+    ``runtime`` is what the lab's hosts run on ("netns" or "docker"), or "" outside a lab.
+    """
 
     env: dict[str, str]
     stated_variables: list[str]
@@ -115,7 +119,10 @@ def _set_up(commands: list[list[str]], folder: str, env: dict[str, str]) -> int:
 
 @contextlib.contextmanager
 def _sending_requests(config: WorkerConfig, application: Application, env: dict[str, str]) -> Iterator[None]:
-    """Send the drill's HTTP requests during the block. They are recorded as if an extra process made them."""
+    """Send the drill's HTTP requests during the block.
+
+    The history records them as the operations of one more process of the application.
+    """
     if not application["http"]:
         yield
         return

@@ -13,8 +13,8 @@ from outlast.systems.assessment import FailureMode
 _EXHAUSTED_S: Final = 15
 """How long the connection slots stay exhausted.
 
-The time is fixed and does not grow with the manager's timeouts, because the remedy for a needless failover is a
-timeout that outlasts it.
+The time is fixed. If the exhaustion causes a needless failover, the remedy is to raise the cluster manager's
+timeout above this time. That remedy could never work if the time grew with the timeout.
 """
 _KILL_EVERY_S: Final = 0.1
 """The interval between kills in a crash loop, which is short enough that no start succeeds.
@@ -33,7 +33,7 @@ def connections_exhausted(catalog: ClusterCatalog, name: str, title: str) -> Fai
 def crash_loop(catalog: ClusterCatalog, name: str, title: str) -> FailureMode | UntestedItem:
     """Return a failure in which the primary crashes whenever its manager starts it.
 
-    A few commits between crashes do not count as recovery.
+    The drill requires a change of primary, so a few commits between crashes do not count as recovery.
     """
     crashes = step("crash_loop", "primary", "never", every_s=_KILL_EVERY_S)
     return _broken_for_good(catalog, name, title, crashes, {"leader_changes": 1})
@@ -55,7 +55,7 @@ def _broken_for_good(
     """Return a failure whose fault only an operator can repair, so the affected node is not expected to rejoin."""
     if blocked := catalog.blocked_commits():
         return UntestedItem(title, blocked)
-    # A minimum, because the clients keep running until they commit again.
+    # This duration is only a minimum, because the clients keep running until they commit again.
     duration_s = START_S + 2 * catalog.loop_s + BRIEF_S
     failure = catalog.failure(name, title, [fault], duration_s, checks)
     return replace(failure, needs_failover=True)

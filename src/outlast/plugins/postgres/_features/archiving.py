@@ -1,7 +1,7 @@
-"""Probes WAL archiving on the primary. Source: PostgreSQL's pgarch.c.
+"""Checks whether WAL archiving works on the primary. Source: PostgreSQL's pgarch.c.
 
 The archiver runs only when a WAL file is complete. After three failures in a row it sleeps for a minute, unless
-another file is completed. In a lab, the probe therefore switches to a new file.
+another file is completed. In a lab, the check therefore switches to a new WAL file to wake the archiver.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class _Archiver(NamedTuple):
 
     Attributes:
         archived_ago_s: The seconds since a file was last archived, or None if none ever was.
-        failing: The file on which its last attempt failed, or None if that succeeded.
+        failing: The WAL file that the last attempt failed to archive, or None if the last attempt did not fail.
         waiting: The oldest file that it has yet to archive, or None.
     """
 
@@ -86,9 +86,10 @@ async def before_faults(primary: PrimarySession) -> FeatureState | None:
 
 
 async def after_recovery(primary: PrimarySession, since_ns: int) -> FeatureState:
-    """Return whether the primary has archived a file since a monotonic time.
+    """Return the state of archiving, which works if the primary has archived a file since ``since_ns`` (monotonic).
 
-    If the probe is not allowed to switch WAL files, an idle archiver with no waiting file also passes.
+    If Outlast is not allowed to switch WAL files on this cluster, an idle archiver with no waiting file also
+    passes.
     """
     if await primary.rows(_MODE) == [("off",)]:
         return _state(primary, f"archive_mode is off on {primary.name}")

@@ -39,7 +39,8 @@ _SLOT_LIMIT_MIN_MB: Final = 200
 def check_wal_level(deployment: Deployment) -> Iterator[Problem]:
     """Report ``wal_level = minimal``, except under Patroni, which ignores that value.
 
-    For 9.x the fix is ``hot_standby``, the name of ``replica`` before 9.6, which 9.6 still accepts.
+    For 9.x, the fix sets ``hot_standby`` instead of ``replica``. That was the level's name before 9.6, and 9.6
+    still accepts it.
     """
     for server in deployment.parameter_sets:
         if not server.has_patroni and server.choice("wal_level") == "minimal":
@@ -61,7 +62,11 @@ def check_wal_level(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_wal_senders(deployment: Deployment) -> Iterator[Problem]:
-    """Report a ``max_wal_senders`` of 0 or 1. With two nodes, 1 is only a warning: it serves one existing standby."""
+    """Report a ``max_wal_senders`` of 0 or 1. Servers under Patroni are skipped.
+
+    With at most two nodes, a value of 1 is only a warning, because one WAL sender is enough for one existing
+    standby.
+    """
     for server in deployment.parameter_sets:
         senders, at = server.number("max_wal_senders"), server["max_wal_senders"]
         if not server.has_patroni and senders in (0, 1):
@@ -149,7 +154,10 @@ def check_hot_standby(deployment: Deployment) -> Iterator[Problem]:
     needs_restart=True,
 )
 def check_hints(deployment: Deployment) -> Iterator[Problem]:
-    """Report servers with ``wal_log_hints`` off. Patroni turns it on by default, and has a separate rule."""
+    """Report servers with ``wal_log_hints`` off.
+
+    Servers under Patroni are skipped, because Patroni turns it on by default, and a separate rule covers them.
+    """
     for server in deployment.parameter_sets:
         # 9.3 lacks the parameter, so on 9.x it is known to exist only if a file sets it.
         is_available = bool(server["wal_log_hints"]) or not server.is_older_than(10)
@@ -240,7 +248,8 @@ def _compared_servers(deployment: Deployment, name: str) -> dict[str, ServerPara
         return {
             node.name: ServerParameters.of(node) for node in deployment.nodes if node.parameters.root.file
         }
-    # A file that belongs to no known node may be a fragment, so only its explicit values count.
+    # It is unknown which node each file belongs to. A file may then be only a part of a server's configuration, so
+    # compare only the values that it sets explicitly, not the defaults.
     servers = {
         server[name].file: server
         for server in deployment.parameter_sets
@@ -271,7 +280,7 @@ def _compared_servers(deployment: Deployment, name: str) -> dict[str, ServerPara
     ),
 )
 def check_apply_delay(deployment: Deployment) -> Iterator[Problem]:
-    """Report a delayed standby that can be promoted. Patroni has a separate rule for its ``recovery_conf``."""
+    """Report a delayed standby that can be promoted. A separate rule covers servers under Patroni."""
     candidates = [node for node in deployment.nodes if node.may_lead]
     # If no node may be promoted automatically, something else chooses the new primary, so no node is excluded.
     excluded = {node.parameters.host for node in deployment.nodes if candidates and not node.may_lead} - {""}

@@ -33,7 +33,10 @@ LAST_LOOK_S: Final = 10.0
 EXCUSED_S: Final = 2.0
 POLL_S: Final = 0.05
 UNPOSITIONED_POLL_S: Final = 1.0
-"""The poll interval if WAL positions are not visible. It is longer because each attempt reads the tables."""
+"""The poll interval while waiting for a node to catch up, if the servers do not show their WAL positions.
+
+It is longer than ``POLL_S``, because each attempt must then hash the tables to compare them with the primary's.
+"""
 # Counts the commits that wait for a synchronous standby. Transactions that began after this connection are
 # excluded, because they belong to the other clients of an attached cluster, not to the workload.
 _WAITING: Final = """

@@ -31,9 +31,9 @@ _PRIMARY_TIMEOUT_S: Final = 5.0
 _PRIMARY_POLL_S: Final = 0.25
 SETUP_TIMEOUT_S: Final = 10.0
 PACED_LATE_MAX_S: Final = 2.0
-"""How late a paced workload may send an operation.
+"""How many seconds behind schedule a ``Paced`` workload, which has its own schedule, may send an operation.
 
-A paced workload sends its operations in bursts, so some wait for earlier ones. Like the application that it
+Such a workload sends its operations in bursts, so some wait for earlier ones. Like the application that it
 simulates, the workload falls behind when a commit is slow, and then catches up.
 """
 
@@ -42,7 +42,7 @@ simulates, the workload falls behind when a commit is slow, and then catches up.
 class _NamesServers(Protocol):
     """A cluster whose servers Outlast did not configure, and which supplies the connection details for its clients.
 
-    See ``ConfinesLoad``.
+    These two methods are a subset of ``ConfinesLoad``, which documents them.
     """
 
     def confine(self, config: WorkerConfig) -> WorkerConfig: ...
@@ -57,7 +57,7 @@ def check_servers(workload: SendsSql, spec: ClusterSpec) -> None:
 
 
 def check_access(workload: SendsSql, cluster: Cluster, kind: str) -> None:
-    """Raise UnavailableError if the cluster has no PostgreSQL servers, or no route of this kind."""
+    """Raise UnavailableError if the cluster has no PostgreSQL servers, or lacks the route ``kind``, such as haproxy."""
     if not isinstance(cluster, HasServers):
         raise _no_servers(workload, cluster.spec)
     check_route(cluster, kind)
@@ -106,7 +106,7 @@ async def create_tables(workload: SendsSql, cluster: Cluster, statements: Sequen
 
 
 def connected(context: LoadContext, spec: WorkloadSpec, base: WorkerConfig) -> WorkerConfig:
-    """Return a worker's configuration with the route to the primary and the drill's timeouts."""
+    """Return a copy of ``base`` with the connection settings for the primary and the drill's client timeouts."""
     config = replace(
         base,
         dsn=route(context.cluster, context.route, Role.PRIMARY).dsn,
@@ -153,7 +153,8 @@ def pinned_rate_per_s(workload: object, cluster: Cluster, spec: WorkloadSpec) ->
     share = None if spec.rate_per_s is None else spec.rate_per_s / max(1, spec.clients.follow)
     if spec.clients.pinned:
         return share
-    # A paced workload gets no extra pinned clients, because it divides its rows among a fixed number of clients.
+    # A `Paced` workload (one with its own schedule) gets no extra pinned clients, because it divides its rows among
+    # a fixed number of clients.
     if spec.clients.states_pinned or not _pins_sessions(cluster) or isinstance(workload, Paced):
         return 0
     return min(share or SESSION_RATE_PER_S, SESSION_RATE_PER_S)
@@ -175,8 +176,8 @@ def _sessions(
         if _pins_sessions(cluster):
             config = replace(config, query_timeout_s=SESSION_QUERY_TIMEOUT_S)
         if not spec.clients.pinned and not workload.statement:
-            # This workload also reads. Keep it off the standbys unless the drill asked for pinned clients,
-            # because its checkers would report stale reads.
+            # This workload also reads, and its checkers would report reads from a standby as stale. Keep it off the
+            # standbys, since the drill did not ask for pinned clients.
             config = replace(config, dsn=make_conninfo(config.dsn, target_session_attrs="read-write"))
         yield config
 

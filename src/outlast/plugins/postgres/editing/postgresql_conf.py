@@ -70,7 +70,10 @@ class PostgresqlEditor(ConfigEditor):
         ]
 
     def _standbys(self, change: SettingsChange) -> str:
-        """Return the standbys that the user's files currently list, if they all agree, or else ``*``."""
+        """Return the standby list from ``synchronous_standby_names`` in the user's files.
+
+        Return ``*`` if no file has a list, or if the files have different lists.
+        """
         lists: set[str] = set()
         for at in change.origins.get(("sync",), ()):
             if at.key.lower() == STANDBY_NAMES and at.line:

@@ -1,10 +1,10 @@
 """Fault: a standby keeps receiving WAL but does not replay it, so its data becomes stale.
 
 Patroni resumes a paused replay in its next loop, and the standby then catches up within milliseconds. The fault
-therefore pauses replay and then sends SIGSTOP to the startup process, which holds no locks while it is paused.
-A session repeatedly requests the pause, so that the server keeps reporting it. An agent resumes the process for
-a promotion or a shutdown, which also end a real pause. The session and the agent both outlive the Outlast
-process.
+therefore pauses replay and then sends SIGSTOP to the startup process, which holds no locks while it is paused. A
+session repeatedly requests the pause, so that the server keeps reporting it. A promotion or a shutdown ends a real
+pause, so an agent (a helper process on the host) resumes the startup process when either is requested. The session
+and the agent both outlive the Outlast process.
 """
 
 from __future__ import annotations
@@ -53,7 +53,11 @@ class ReplayPause(SqlFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Check that each target is replaying WAL, find its startup process, and name the session and the agent."""
+        """Check that each target is replaying WAL, and find its startup process.
+
+        Also choose a name for the SQL session and the helper process that ``act`` starts, so that ``heal`` can find
+        them.
+        """
         startup: dict[str, JSON] = {}
         for target in targets:
             (state,) = await one_row(cluster, target, _STATE)

@@ -29,11 +29,11 @@ def parse_standby_names(text: str) -> StandbyNames | None:
 
 
 def take_sync(draft: Draft, at: At, mode: str, *, count: int = 1, strict: bool | None = None) -> None:
-    """Set the synchronous mode, for any manager.
+    """Record an imported synchronous replication mode in ``draft``, whichever cluster manager's file sets it.
 
     Args:
-        draft: The cluster so far.
-        at: Where the mode is stated.
+        draft: The cluster description that the import is building.
+        at: The location of the setting in the user's file.
         mode: ``off``, ``on``, ``strict`` or ``quorum``.
         count: How many standbys confirm a commit.
         strict: Whether commits block when too few standbys are left. None if the file does not say.
@@ -51,8 +51,9 @@ def take_sync(draft: Draft, at: At, mode: str, *, count: int = 1, strict: bool |
 def take_standby_names(draft: Draft, at: At, value: JsonValue, commit: JsonValue = None) -> None:
     """Set the synchronous mode from ``synchronous_standby_names``. Raises ConfigError for a malformed value.
 
-    PostgreSQL never stops waiting by itself, so the mode is strict. ``commit`` is the same server's
-    ``synchronous_commit``. It is used only for a warning; the caller imports it.
+    PostgreSQL by itself never stops waiting for a missing standby, so the imported mode is strict: commits block
+    when too few standbys are left. ``commit`` is the same server's ``synchronous_commit``. It is used here only for
+    a warning, and the caller must import that setting itself.
     """
     try:
         wanted = parse_standby_names("" if value is None else str(value))

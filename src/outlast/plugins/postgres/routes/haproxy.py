@@ -46,7 +46,8 @@ START_TIMEOUT_S: Final = 15.0
 COVERED_DELAY_S: Final = 1.0
 """The longest health check delay that is not added to the expected downtime.
 
-The margin in each cluster manager's outage model already allows a proxy this long to notice a new primary.
+The expected downtime of each cluster manager already includes a margin, which gives a proxy this long to notice a
+new primary.
 """
 ANSWER_TIMEOUT_S: Final = 10.0
 LOOK_TIMEOUT_S: Final = 1.0
@@ -60,7 +61,10 @@ _UNKNOWN: Final = ("", "INI")
 
 
 class HaproxyRoute:
-    """The route through HAProxy. If the cluster has several HAProxy services, clients try them in order."""
+    """Describes how clients connect through HAProxy.
+
+    If the cluster has several HAProxy services, clients try them in order.
+    """
 
     kind = "haproxy"
     services: tuple[str, ...] = ("haproxy",)
@@ -77,7 +81,7 @@ class HaproxyRoute:
         return OutageModel(delay_s, f"{delay_s:g} s for HAProxy's health checks")
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
-        """Return two routes: one through HAProxy's write port and one through its read port."""
+        """Return the connection details for HAProxy's write port and its read port, or () if there is no HAProxy."""
         services = services_of(spec, self.kind)
         if not services:
             return ()
@@ -220,7 +224,7 @@ def _objection(haproxy: str, text: str) -> str | None:
     """
     done = subprocess.run(
         [haproxy, "-c", "-f", "/dev/stdin"],
-        # The empty section keeps HAProxy from connecting to this machine's name servers.
+        # The empty `resolvers` section keeps HAProxy from connecting to this machine's name servers.
         input=f"{text}\nresolvers default\n",
         capture_output=True,
         text=True,
@@ -259,7 +263,8 @@ def config_text(
         if role is Role.STANDBY:  # Reads fall back to the primary if no standby is available.
             lines.append("    use_backend fallback if { nbsrv(read) eq 0 }")
         preferred = preferred_nodes(spec) if role is Role.STANDBY else ()
-        if preferred:  # Otherwise only the first standby in the other zones would get the reads.
+        # Nodes that are not preferred are backup servers. Without allbackups, HAProxy would use only the first one.
+        if preferred:
             lines.append("    option allbackups")
         for node in spec.nodes:
             backup = " backup" if preferred and node not in preferred else ""
@@ -268,7 +273,8 @@ def config_text(
             )
             lines.append(f"    server {node.name} {node.address}:{POSTGRES_PORT} check {asked}{backup}")
         listeners[role] = "\n".join(lines)
-    # Without this, HAProxy refuses to start if maxconn needs more file descriptors than the machine allows.
+    # Without `no strict-limits`, HAProxy refuses to start if maxconn needs more file descriptors than the machine
+    # allows.
     relaxed = "\n    no strict-limits" if own.maxconn > HaproxySpec().maxconn else ""
     followers = "\n".join(
         f"    server {node.name} {node.address}:{POSTGRES_PORT} track write/{node.name}"
@@ -347,8 +353,8 @@ async def _unchecked(cluster: Cluster, service: ServiceSpec, nodes: set[str] | N
     Until its first check, HAProxy assumes that a node has the right role for every port.
 
     Args:
-        nodes: The nodes that HAProxy must list. After a reload, the old process responds until the new one has
-            taken over the ports.
+        nodes: The nodes that HAProxy must list, or None to accept any list. This detects an answer from the old
+            process, which still responds after a reload until the new one has taken over the ports.
     """
     try:
         states = await server_states(cluster, service)

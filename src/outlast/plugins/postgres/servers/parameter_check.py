@@ -41,8 +41,8 @@ def refused_parameters(
     parameters = server_parameters(spec)
     if missing := _missing_libraries(parameters, install):
         return missing
-    # The defaults are known to be valid, so the check is needed only if the user set parameters. A server in an
-    # image reports invalid parameters when it starts.
+    # The defaults are known to be valid, so the check is needed only if the user set parameters. The check is also
+    # skipped if PostgreSQL runs from a container image. That server reports invalid parameters when it starts.
     return (
         _refusal(install, tuple(parameters.items()))
         if POSTGRESQL.of(spec).parameters and not spec.image

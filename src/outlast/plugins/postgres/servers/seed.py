@@ -42,7 +42,7 @@ Source: PostgreSQL documentation, "Hot Standby", "Administrator's Overview".
 
 
 def seed_path(install: PostgresInstall, *, checksums: bool) -> Path:
-    """Return the cache path of an installation's seed, whether or not it exists."""
+    """Return the cache path of an installation's seed (template data directory), whether or not it exists."""
     kind = "checksums" if checksums else "plain"
     # Put a checksum in the name: builds of one version may differ in block size or catalog.
     if install.image:
@@ -55,7 +55,7 @@ def seed_path(install: PostgresInstall, *, checksums: bool) -> Path:
 
 
 def cached_seed(install: PostgresInstall, *, checksums: bool) -> Path | None:
-    """Return the path of the seed if it is cached, or else None."""
+    """Return the path of an installation's template data directory if it is cached, or else None."""
     place = seed_path(install, checksums=checksums)
     return place if place.is_dir() else None
 
@@ -122,7 +122,7 @@ async def run_single_user(
 
 
 async def copy_seed(lab: Lab, seed: Path, target: Path) -> None:
-    """Copy a seed to a data directory in the lab. Raises ClusterError.
+    """Copy a seed (template data directory) to ``target`` in the lab. Raises ClusterError.
 
     The copy runs inside the lab, so that it stops if the lab or Outlast dies. ``cp`` uses reflinks where it
     can, and skips zero blocks, which make up most of a new WAL segment.
@@ -134,7 +134,7 @@ async def copy_seed(lab: Lab, seed: Path, target: Path) -> None:
 
 
 def _sweep(place: Path) -> None:
-    """Remove partial copies of a seed that were left behind by processes that no longer exist."""
+    """Remove the partial copies of a template data directory that dead processes left in the cache."""
     for part in place.parent.glob(f"{place.name}.*"):
         if not Path(f"/proc/{part.suffix[1:]}").exists():
             shutil.rmtree(part, ignore_errors=True)

@@ -1,4 +1,4 @@
-"""Suite ``drivers``: builds each driver's program, and then runs all of them under each fault.
+"""Suite ``drivers``: builds a test program for each PostgreSQL client driver, and runs them all under each fault.
 
 A driver whose toolchain is missing is skipped, with instructions for installing it.
 """

@@ -1,4 +1,4 @@
-"""A node's Patroni process and its watchdog."""
+"""Simulates a node's Patroni process and its watchdog."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The adapter for the data directory and PostgreSQL's programs."""
+"""Fakes the data directory and PostgreSQL's programs for the Patroni code that runs in the simulation."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ class Postmaster:
             raise TimeoutError("the postmaster has not exited")
 
     def wait_for_user_backends_to_close(self, timeout: float | None) -> bool:
-        """Wait until no session is left."""
+        """Wait until the simulated server is stopping or has exited, which stands for all sessions having closed."""
         return self._world.changes.until(
             lambda: not self._process.is_alive or self._server.phase == "stopping", timeout
         )
@@ -132,7 +132,7 @@ class ServerPrograms:
         return stand_in(communicate=lambda: printed, wait=nothing)
 
     def clone(self, member: Any, *_options: object) -> bool:
-        """Take a base backup."""
+        """Simulate a base backup from ``member`` to the current node, and return whether it succeeded."""
         source = self._copy_source(member.conn_kwargs()["host"]) if member and member.conn_url else None
         if source is not None:
             self._context.server.copy_from(source)
@@ -147,7 +147,7 @@ class ServerPrograms:
         return io.StringIO(files[posixpath.basename(path)])
 
     def _copy_source(self, host: str) -> VirtualServer | None:
-        """Sleep for the duration of a copy. Return the source server, or None if it was not up throughout."""
+        """Sleep for the duration of a copy. Return the server on ``host``, or None if the connection to it failed."""
         try:
             connection = SqlConnection(self._context, host, _CONNECT_TIMEOUT_S)
             self._context.spend(0.5)

@@ -70,7 +70,7 @@ def check_proxy_count(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_missing_ports(deployment: Deployment) -> Iterator[Problem]:
-    """Report an HAProxy that lacks a port which at least half of the proxies behind its virtual address have."""
+    """Report an HAProxy that lacks a port, if at least half of the proxies behind its virtual address have it."""
     by_host = {haproxy.service.host.name: haproxy for haproxy in deployment.haproxy}
     for instance, peers in deployment.vrrp_peers.items():
         own = by_host.get(instance.keepalived.host_name)
@@ -95,7 +95,9 @@ def check_missing_ports(deployment: Deployment) -> Iterator[Problem]:
 def _missing_port(
     own: HaproxyConfig, port: int, model: HaproxyBackend, words: Mapping[str, object]
 ) -> Problem:
-    """Return the problem for a missing port, located at the line that binds the port to another address, if any.
+    """Return the problem that the HAProxy ``own`` does not bind ``port`` on the virtual address.
+
+    If it binds the port on another address, the problem points to that line.
 
     A fix that binds all addresses is offered only if ``model``, the other proxy's backend, binds all addresses too.
     """
@@ -140,7 +142,8 @@ def check_mode(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Probl
 def _to_tcp(section: Section, mode: Line) -> Edit | None:
     """Return the edit that sets ``mode tcp`` in a section, or None if no edit is possible.
 
-    A mode that is inherited from ``defaults`` is overridden and not changed, because other sections may need it.
+    If the mode is inherited from ``defaults``, the edit adds a line to this section. The ``defaults`` section stays
+    unchanged, because other sections may need its mode.
     """
     if mode in section.lines:
         return set_arguments(mode.at, 1, "tcp")
@@ -164,7 +167,10 @@ def _to_tcp(section: Section, mode: Line) -> Edit | None:
 )
 @for_each_haproxy
 def check_shared_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """Report two sections that bind the same address and port, if one serves the cluster. HAProxy starts anyway."""
+    """Report two sections that bind the same address and port, if either leads to the database cluster.
+
+    HAProxy starts despite the conflict, and the kernel spreads new connections over both listeners.
+    """
     own = {port.line.at for backend in haproxy.backends for port in backend.ports}
     seen: dict[tuple[str, int], tuple[Section, BoundPort]] = {}
     for frontend in haproxy.frontends:
@@ -192,8 +198,8 @@ def check_shared_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterat
 def check_reachable(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
     """Report a configuration in which no port leads to a backend that selects the primary.
 
-    Nothing is reported if a server uses ``track`` or a route is computed, because clients may reach the primary that
-    way.
+    Nothing is reported if a server uses ``track`` or a backend's name is computed at run time, because clients may
+    reach the primary that way.
     """
     writers = [backend for backend in haproxy.backends if backend.selects_primary]
     routes = [line for frontend in haproxy.frontends for line in routes_of(frontend)]
@@ -248,8 +254,8 @@ def check_local(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Prob
 def check_nonlocal_bind(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
     """Report an HAProxy that binds a virtual address without ``ip_nonlocal_bind``.
 
-    Only one host holds the address at a time, so the bind fails on the others. The files must be grouped by host,
-    because otherwise the kernel settings are unknown.
+    Only one host holds the address at a time, so the bind fails on the others. The rule applies only if the user
+    gave a directory of files for each host, because otherwise the kernel settings are unknown.
     """
     host = haproxy.service.host
     switch = host.kernel_settings().get("net.ipv4.ip_nonlocal_bind")

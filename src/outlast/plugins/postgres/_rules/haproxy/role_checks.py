@@ -21,7 +21,7 @@ _PATRONI_SOURCE: Final = "Patroni's api.py, do_GET"
 
 
 def _must_select_primary(backend: HaproxyBackend, haproxy: HaproxyConfig, deployment: Deployment) -> bool:
-    """Return whether a backend certainly takes the writes of Patroni's nodes."""
+    """Return whether clients certainly rely on this backend to find the primary of a Patroni cluster."""
     nodes = (node_of(server, deployment) for server in backend.servers)
     return is_main(backend, haproxy) and any(node and node.api_port for node in nodes)
 
@@ -85,7 +85,11 @@ def _has_custom_check(backend: HaproxyBackend) -> bool:
 )
 @for_each_haproxy
 def check_request_is_sent(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """Report a backend that loses the ``option httpchk`` request in ``defaults`` by having its own http-check rules."""
+    """Report a backend whose health check sends no HTTP request.
+
+    A backend with its own ``http-check`` rules does not inherit the request from ``option httpchk`` in
+    ``defaults``.
+    """
     for backend in haproxy.backends:
         section = backend.section
         if section.loses_request and any("check" in server.options for server in backend.servers):
@@ -97,7 +101,7 @@ def check_request_is_sent(haproxy: HaproxyConfig, deployment: Deployment) -> Ite
 
 
 def _wrong_request(backend: HaproxyBackend) -> Line | None:
-    """Return the line with which a backend asks Patroni for something other than the primary."""
+    """Return the health check's request line if it asks Patroni for something other than the primary, or else None."""
     section = backend.section
     if backend.asks_for_primary or not section.asks_patroni or re.search("[$%]", section.endpoint):
         return None
@@ -158,7 +162,10 @@ def check_endpoint(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[P
 )
 @for_each_haproxy
 def check_names(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """Report an additional backend whose name suggests writes but whose health check does not ask for the primary."""
+    """Report a backend whose name suggests writes but whose health check does not ask for the primary.
+
+    The backends in ``haproxy.write_backends`` are skipped, because the rule haproxy-endpoint covers them.
+    """
     for backend in haproxy.backends:
         is_misnamed = backend not in haproxy.write_backends and backend.section.is_named_for_writes
         if is_misnamed and (request := _wrong_request(backend)):
@@ -184,7 +191,7 @@ def _accepted_statuses(expect: Line) -> set[int] | None:
         bounds = [(int(low), int(high or low)) for low, high in re.findall(r"(\d+)(?:-(\d+))?", spans)]
         matched = {status for status in statuses if any(low <= status <= high for low, high in bounds)}
     elif re.fullmatch(r"[^\s:{]{1,30}", pattern):
-        # Only short patterns that mean the same in Python as in HAProxy.
+        # Evaluate only short regular expressions that mean the same in Python as in HAProxy.
         try:
             matched = {status for status in statuses if re.search(pattern, str(status))}
         except re.error:

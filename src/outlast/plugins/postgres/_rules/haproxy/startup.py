@@ -85,7 +85,7 @@ def check_last_line(deployment: Deployment) -> Iterator[Problem]:
 )
 @for_each_haproxy
 def check_keywords(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """Report misspelt keywords, with which HAProxy refuses to start."""
+    """Report misspelt keywords, which keep HAProxy from starting."""
     for section in haproxy.reading.sections:
         if section.kind in ("defaults", *PROXY_KINDS):
             for line in section.lines:

@@ -37,10 +37,10 @@ _LOG_SNAPSHOT: Final = "SELECT pg_log_standby_snapshot() WHERE NOT pg_is_in_reco
 
 @runtime_checkable
 class CopiesSlots(Protocol):
-    """A cluster whose manager can keep a logical replication slot on every node that may be promoted."""
+    """A cluster whose manager can maintain a copy of a logical replication slot on every node that may be promoted."""
 
     def copies_slot(self, slot: str) -> bool:
-        """Return whether the manager is configured to keep this slot."""
+        """Return whether the cluster manager is configured to maintain copies of this slot."""
         ...
 
 
