@@ -6,9 +6,10 @@ The scenario language is that of etcd's raft (github.com/etcd-io/raft, testdata)
 cluster, or test the quorum and membership functions in isolation. raftlog's own golden transcripts use it
 too.
 
-The comparison covers every Ready (leader, role, hard state, entries, snapshot, committed entries, messages
-and the must-sync flag), every message that is received or dropped, and every status, Raft log and error. It
-ignores etcd's log lines (INFO, DEBUG, WARN, ERROR) and the chart that `committed` prints before its result.
+The comparison covers every Ready, which is the batch of output that the Raft core hands to its caller: leader,
+role, hard state, entries, snapshot, committed entries, messages and the must-sync flag. It also covers every
+message that is received or dropped, and every status, Raft log and error. It ignores etcd's log lines (INFO, DEBUG,
+WARN, ERROR) and the chart that `committed` prints before its result.
 """
 
 from __future__ import annotations

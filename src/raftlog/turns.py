@@ -1,9 +1,9 @@
 """Shares the event loop fairly between client work and the node's ticks.
 
-Heartbeats are sent on ticks, and a leader whose heartbeats are late is deposed. All work done for clients
-therefore checks here between its steps. While no tick is overdue, the work continues at once, at the cost of
-reading the clock. Otherwise it is queued, and the queue is processed in time slices, with timers and peer
-traffic running in between.
+A tick is the node's periodic Raft timer. Heartbeats are sent on ticks, and a leader whose heartbeats are late is
+deposed. All work done for clients therefore asks ``Turns``, between its steps, whether it must yield. While no tick
+is overdue, the work continues at once, at the cost of reading the clock. Otherwise it is queued, and the queue is
+processed in time slices, with timers and peer traffic running in between.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ class Turns:
     """Schedules client work in time slices.
 
     Attributes:
-        until: The monotonic time at which client work must yield. Each tick sets it to the time of the next
-            tick.
+        until: The monotonic time at which client work must yield. Each tick of the Raft timer sets it to the time
+            of the next tick.
     """
 
     def __init__(self) -> None:

@@ -1,4 +1,4 @@
-"""Declares the findings that every run can have, whatever its workload."""
+"""Declares the checks that can apply to any run, whatever its workload."""
 
 from __future__ import annotations
 

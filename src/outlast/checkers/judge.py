@@ -1,4 +1,7 @@
-"""Selects the checkers for a model and runs them on a history, whether Outlast or another tool recorded it."""
+"""Selects the checkers for a data model, such as register or queue, and runs them on a history.
+
+The history may have been recorded by Outlast or by another tool.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +58,7 @@ def checkers_for(
             f"unknown model {model}", key="model", hint=f"choose one of: {', '.join(model_names())}"
         )
     consistency = consistency.lower()  # users may write "PRAM" in capitals
-    # Elle's name for the level.
+    # "strong-serializable" is the name that Jepsen's checker Elle uses for strict serializability.
     consistency = STRICT if consistency == "strong-serializable" else consistency
     if consistency not in LEVELS:
         raise ConfigError(

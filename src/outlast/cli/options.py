@@ -75,7 +75,7 @@ class OutputFile(ValueType[str]):
 
 @dataclass(frozen=True, slots=True)
 class RunOptions:
-    """The options that commands share for a run. Those that a command does not offer keep their defaults.
+    """The command-line options for a run. A field keeps its default if the command has no such option.
 
     Attributes:
         sets: The values of ``--set``.
@@ -100,7 +100,10 @@ class RunOptions:
     accept_differences: bool = field(default=False, kw_only=True)
 
     def lab_words(self) -> list[str]:
-        """Return the arguments that select the same running cluster, if any, and ``--accept-differences`` if set."""
+        """Return the arguments that make another command use the same running cluster, if one was selected.
+
+        ``--accept-differences`` is appended if it is set.
+        """
         own = given(*(("--dsn", dsn) for dsn in self.dsn), *(("--allow", what) for what in self.allow))
         accepted = [_FLAGS[_ACCEPT_ON]] if self.accept_differences else []
         return [*(own or given(("--lab", self.lab))), *accepted]
@@ -202,7 +205,11 @@ Decorator = Callable[[Callable[..., object]], Callable[..., object]]
 
 
 def collect(into: type, *options: Decorator) -> Decorator:
-    """Add options to a command, and pass their values as one argument, ``options``, of the dataclass ``into``."""
+    """Return a decorator that adds click options to a command and bundles their values.
+
+    The command receives one argument, ``options``, which is an instance of the dataclass given as ``into``. Values
+    for which the dataclass has no field are still passed separately.
+    """
 
     def decorate(command: Callable[..., object]) -> Callable[..., object]:
         @wraps(command)
@@ -310,7 +317,7 @@ def seed_option(
 def webhook_option(command: F) -> F:
     """Add ``--webhook URL``, which receives failovers, alerts and verdicts.
 
-    The URL is registered with ``choose`` instead of being passed to the command.
+    The command does not receive the URL as an argument. It is stored with ``outlast.notify.webhook.choose``.
     """
 
     def chosen(_context: click.Context, _param: click.Parameter, url: str | None) -> None:

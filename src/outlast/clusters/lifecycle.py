@@ -41,7 +41,7 @@ from outlast.systems.service import SERVICES
 
 @dataclass(frozen=True, slots=True)
 class BringUp:
-    """A cluster that has been started, and how long that took.
+    """A newly started cluster, together with its startup times.
 
     Attributes:
         writable_s: The seconds from the start of the lab's creation until the cluster accepted writes.
@@ -66,14 +66,14 @@ def _taken(name: str) -> ConfigError:
 
 
 def missing_extra(spec: ClusterSpec) -> MissingExtraError | None:
-    """Return an error if the cluster needs an extra that is not installed, or else None."""
+    """Return an error if the cluster needs an optional dependency (a pip extra) that is not installed, or else None."""
     # An extra has the same name as the system or runtime that needs it.
     needed = (spec.runtime, "tls" if spec.tls else "", spec.system)
     return next(filter(None, (missing(name) for name in needed if name in EXTRAS)), None)
 
 
 def check_spec(spec: ClusterSpec) -> None:
-    """Raise the errors of ``bring_up`` that need neither a lab nor the cluster's programs."""
+    """Raise early the errors of ``bring_up`` that can be detected without a lab and without the cluster's programs."""
     if (error := missing_extra(spec)) is not None:
         raise error
     system(spec.system).check(spec)
@@ -176,7 +176,7 @@ def _tell_other_ports(spec: ClusterSpec, lab: Lab, progress: Progress) -> None:
 
 
 def _tell_unused_ports(spec: ClusterSpec, progress: Progress) -> None:
-    """Report each configured port that is not published, because no program in the cluster provides it."""
+    """Report each port in the spec that is not forwarded into the lab, because no program in the cluster offers it."""
     offered = published_ports(spec)
     for name, port in spec.ports.items():
         if name not in offered:
@@ -186,7 +186,7 @@ def _tell_unused_ports(spec: ClusterSpec, progress: Progress) -> None:
 
 
 async def _sync_disks(lab: Lab, spec: ClusterSpec) -> None:
-    """Flush the hosts' disks. Startup skips fsync, so a later power loss fault could otherwise corrupt the data."""
+    """Flush the hosts' disks. Startup skips fsync, so without this a later power loss could corrupt the data."""
     for host in lab.hosts.values():
         if host.disk is not None:
             await host.disk.sync()
@@ -277,7 +277,7 @@ async def _beside(cluster: Cluster, progress: Progress) -> None:
 
 @contextlib.asynccontextmanager
 async def dry_lab(spec: ClusterSpec) -> AsyncIterator[Cluster]:
-    """Yield an unstarted cluster in a lab without hosts, to find out which faults this machine supports for it.
+    """Yield an unstarted cluster in a lab without hosts, so that the caller can ask which faults would work on it.
 
     The lab is real, so that this user's kernel permissions are tested instead of guessed.
 

@@ -16,8 +16,8 @@ __all__ = ["LIMITS", "Limit", "LimitDefinition", "LimitKind", "parse_limit"]
 def parse_limit(name: str, value: object) -> Limit:
     """Parse and validate a limit from a drill. Raises ValueError with a message for the user.
 
-    An unknown key is accepted here, so that a stored run still opens after its check was uninstalled.
-    ``validate_checks`` rejects the key before a drill runs.
+    A limit with an unknown name is accepted here, so that a stored run still opens after the plugin with that check
+    was uninstalled. ``validate_checks`` rejects such a name before a drill runs.
     """
     definition = LIMITS.get(name)
     kind = definition.kind if definition is not None else None
@@ -44,7 +44,8 @@ def parse_limit(name: str, value: object) -> Limit:
         if not isinstance(value, bool):
             raise problem(f"must be true or false, got {kind_of(value)}", name)
         return value
-    if kind is not None and isinstance(value, bool):  # true would count as 1, and let a lost write pass
+    # Reject a bool where a number is expected. ``true`` would count as 1, which could let one lost write pass.
+    if kind is not None and isinstance(value, bool):
         raise problem(f"must be a number, got {kind_of(value)}", name, hint=meaning)
     if not 0 <= value < math.inf:
         raise problem(f"a limit must be finite and not negative, got {value}", name, hint=meaning)

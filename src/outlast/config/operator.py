@@ -21,7 +21,7 @@ OperatorActionName = Literal[
     "follow_script",
 ]
 OPERATOR_ACTIONS: Final[tuple[str, ...]] = get_args(OperatorActionName)
-"""All the actions that Outlast performs automatically on behalf of an operator."""
+"""All the recovery actions that Outlast performs automatically in place of a human operator."""
 
 
 def _by_name(value: object) -> object:

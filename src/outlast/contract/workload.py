@@ -39,7 +39,7 @@ class WorkloadContract(LabContract):
     duration_s: ClassVar[float] = 2.0
 
     def test_it_refuses_bad_parameters(self) -> None:
-        """Unknown names and ``bad_params`` are refused without a cluster."""
+        """Planning a drill rejects an unknown parameter and each entry of ``bad_params``, without needing a cluster."""
         self._plan({})
         for given in ({"no_such_parameter": 1}, *self.bad_params):
             with contextlib.suppress(ConfigError):

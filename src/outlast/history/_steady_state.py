@@ -28,9 +28,10 @@ class ProgramPart:
     Attributes:
         name: What the activity concerns: a process, a table (optionally with the kind of change), LISTEN
             channels, or advisory lock keys.
-        times_ns: When the activity was seen. For a counted kind, such as processes, these are the samples in
-            which the activity was at about its strength from before the fault.
-        count: For a counted kind, the number that was seen before the fault. Otherwise 0.
+        times_ns: When the activity was seen. Some kinds of activity, such as processes, are observed by counting
+            them. For those, only the samples whose count was at about its level from before the fault, or higher,
+            are included.
+        count: For an activity that is observed by counting, the count before the fault. Otherwise 0.
     """
 
     kind: PartKind
@@ -68,7 +69,7 @@ class ErrorSeries:
     """
 
     REPEATED: ClassVar[int] = 3
-    """The number of samples from which an error counts as repeated.
+    """An error counts as repeated if at least this many log polls contained it.
 
     With fewer samples, the error may just be how the program noticed the fault.
     """

@@ -56,9 +56,9 @@ class TriedRemedy:
     Attributes:
         settings: Keys of the cluster file, in the form that ``--set`` takes.
         cost: The drawback of the change.
-        verified: Whether every failure scenario was run on a real cluster with the recommended change, and
-            showed neither this finding nor a new one. The recommendation itself is verified only if no
-            finding remains.
+        verified: Whether every failure scenario was run on a real cluster with the recommended change, and showed
+            neither the addressed finding nor a new one. For the assessment's overall ``recommendation``, it is true
+            only if no finding remains at all.
         corrects_review: Whether the change also corrects errors that the review found.
         result: What the runs with the change showed, or why the change was not run.
         replay: The command that runs the drill with the change.
@@ -94,8 +94,8 @@ class AssessedFinding:
         by_design: Whether the configuration allows the problem on purpose, as asynchronous replication allows
             lost writes.
         lost_window_s: The length of the period in which the lost writes were acknowledged.
-        no_remedy: Why ``remedy`` is None. If a program was assessed, this holds the advice for the program
-            instead.
+        no_remedy: Why ``remedy`` is None. If the assessment tested a user's program instead of a cluster, this
+            holds the advice for that program.
         other_failures: The titles of other failure scenarios with the same kind of finding and the same
             remedy.
         outage_ended: False if the cluster was still down when Outlast healed the fault or stopped waiting.
@@ -137,8 +137,8 @@ class TestedFailure:
         fails_with: The findings of this scenario that fail an assessment.
         outage_ended: False if writes had not resumed when the drill ended, or resumed only because Outlast
             repaired the fault. ``outage_s`` is then a lower bound.
-        recovery_s: The part of the outage that followed the healing, if the scenario's fault is temporary. The
-            RTO then applies to this figure.
+        recovery_s: If the scenario's fault is temporary, the part of the outage that came after the fault was
+            healed. The RTO then applies to this figure.
         accepted: Whether ``--accept`` names this scenario.
         accepted_kinds: The scenario's findings that would fail the assessment without ``--accept``.
         remaining_risk: Why the scenario's downtime does not fail the assessment although it missed the limit, or
@@ -204,13 +204,13 @@ class Assessment:
         replay: The command that repeats the assessment.
         ended: Why the assessment ended.
         warnings: Assumptions, and remarks on the configuration or the simulation.
-        differences: How the labs differed from the user's files. A decisive difference rules out a pass,
-            unless ``differences_accepted`` is true.
+        differences: How the labs differed from the user's files. A difference that can affect the results (its
+            ``decisive`` field is true) rules out a pass, unless ``differences_accepted`` is true.
         recommendation: One change that addresses all findings. ``patch_file`` holds its diffs, and
             ``tested_with_fix`` holds the results of its runs.
         review: The results of reviewing the user's files, which needs no lab.
         versions: The version of each program that ran.
-        unobserved: What the labs had to assume about the user's hosts.
+        unobserved: What Outlast did not observe on the user's real hosts, and therefore had to assume in the labs.
         assumed: What the labs did for the cluster as a stand-in for the user's own tooling, such as restarting a
             service.
         only: The names of the failures that ``--only`` selected.
@@ -219,11 +219,13 @@ class Assessment:
         selected_verdict: The verdict on the selected failures alone, or None if none was left out.
         accepted: The names of the failures that ``--accept`` accepted.
         simulated_with_fix: Whether the simulation and its drills used the recommended change.
-        place: Where the failures were injected, or "" if they were injected in labs.
+        place: A description of the environment in which the failures were injected, or "" if they were injected in
+            labs.
         in_place: Whether the failures were injected on the user's own cluster, where no fix can be tried.
-        stopped: The state that the cluster was left in and how to repair it, or "" if it needs no repair.
+        stopped: If the assessment left the cluster in need of repair, the cluster's state and how to repair it.
+            Otherwise "".
         tested_before: The results of the same cluster before its configuration last changed.
-        compared_with: The directory of the assessment that has those results.
+        compared_with: The directory of the earlier assessment that ``tested_before`` comes from.
         program: The command of the program that was assessed, or "" if the assessment was of a cluster.
     """
 

@@ -1,4 +1,7 @@
-"""The report of a matrix, as it is shown and stored. Each cell is one drill on one system with one profile."""
+"""The report of a matrix, which runs drills on several systems and profiles, as it is shown and stored.
+
+Each cell of the matrix is one drill on one system with one profile of timeouts.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,7 @@ class FigureRange:
 
 @dataclass(frozen=True, slots=True)
 class CellFigures(Documented):
-    """The measurements of a cell's runs. A figure is None if no run measured it.
+    """The measurements from the runs of one drill on one system with one profile. None means that no run measured it.
 
     Attributes:
         runs: The number of runs that finished.
@@ -108,7 +111,7 @@ class MatrixReport(Documented):
 
     @property
     def fast_forward_lines(self) -> tuple[str, ...]:
-        """A warning if failure detection was skipped in any run, or else ()."""
+        """A warning if any run used fast-forward to skip the cluster's failure detection time, or else ()."""
         return (SKIPPED_DETECTION,) if any(run.get(FAST_FORWARD) for run in self.drills) else ()
 
     @property

@@ -28,8 +28,8 @@ def store_configuration(cluster: Cluster, folder: Path) -> None:
         service = service_of(cluster, member.name)
         for path in _files(host.folder, patterns_of(service[1] if service else cluster)):
             relative = path.relative_to(host.folder)
-            # Of a path that is more than one directory deep, keep only the file name. The directories are the
-            # program's private layout, and may include hidden directories and the lab's own path.
+            # If the file is more than one directory deep, keep only its name. The directories are the program's
+            # private layout, and may include hidden directories and the lab's own path.
             copy = (
                 folder / CONFIG_FOLDER / member.name / (relative if len(relative.parts) <= 2 else path.name)
             )

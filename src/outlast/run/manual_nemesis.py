@@ -11,7 +11,7 @@ from outlast.run.injections import Injections
 
 
 class ManualNemesis:
-    """Takes the place of a drill's nemesis when the caller injects the faults.
+    """Replaces a drill's fault scheduler (the nemesis) when the caller injects the faults itself.
 
     Args:
         injections: The caller's injections. All of them are healed when the workload ends, because the final
@@ -27,9 +27,9 @@ class ManualNemesis:
         self.begun = asyncio.Event()
         self.ending = asyncio.Event()
         self.operator_acted: Callable[[str], None] | None = None
-        """A callback for each action of the simulated operator, on a system without a cluster manager.
+        """A callback for each action that Outlast takes in place of a human operator, if there is no cluster manager.
 
-        The caller must run the simulated operator.
+        This class does not start that simulated operator. The caller must do so.
         """
 
     @property

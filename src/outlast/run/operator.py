@@ -1,4 +1,4 @@
-"""Simulates a human operator for a system that has no cluster manager, during a drill, a test or a soak."""
+"""Simulates a human operator for a system that has no cluster manager, while a drill or another test runs."""
 
 from __future__ import annotations
 
@@ -14,7 +14,11 @@ from outlast.systems.service import SERVICES
 
 
 def script_folders(cluster: Cluster) -> list[Path]:
-    """Return the directories in which Outlast and its operator scripts look for a run's operator restrictions."""
+    """Return the directories to which a run writes the list of operator actions that it forbids.
+
+    Outlast reads the list from the lab's directory. The scripts that act as an operator on a service's host read it
+    from that host's directory.
+    """
     hosts = cluster.lab.hosts
     names = (
         service.name for service in cluster.spec.services if SERVICES[service.kind].runs_operator_scripts

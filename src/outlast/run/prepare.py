@@ -49,7 +49,7 @@ class PreparedDrill:
 
     Attributes:
         spec: The cluster's spec.
-        route: The kind of route that the clients use.
+        route: How the clients reach the primary, such as "libpq" for direct connections.
     """
 
     drill: DrillSpec
@@ -123,7 +123,10 @@ def _check_until(drill: DrillSpec) -> None:
 
 
 def check_workloads(drill: DrillSpec, spec: ClusterSpec) -> None:
-    """Raise UnavailableError if a workload or a limit cannot work on this cluster or machine. No lab is needed."""
+    """Raise UnavailableError if a workload cannot run, or a check's limit cannot be measured, on this cluster.
+
+    This also covers what the workloads and checkers need from this machine. No lab is needed.
+    """
     for name, asked in drill.workload.items():
         workload = WORKLOADS[name]
         workload.check_system(spec, workload.resolve(asked.params))
@@ -136,7 +139,10 @@ def check_workloads(drill: DrillSpec, spec: ClusterSpec) -> None:
 
 
 def check_fast_forward(drill: DrillSpec, spec: ClusterSpec) -> None:
-    """Raise UnsuitableError if the drill asks for fast-forward and that cannot take effect. Needs no lab."""
+    """Raise UnsuitableError if the drill asks for fast-forward, but its cluster or faults do not allow that.
+
+    Fast-forward skips the time that the cluster takes to detect a powered-off node. No lab is needed.
+    """
     faults = ((fault(entry.fault), entry.on) for entry in drill.timeline if entry.fault and entry.on)
     if drill.fast_forward and (reason := unavailable_reason(spec, faults)):
         raise UnsuitableError(
@@ -151,11 +157,12 @@ def prepare_drill(
 
     Args:
         first_primary: The node that is the primary when the workload starts, if that is known.
-        check_timeline: False if the caller executes the timeline itself, without the usual faults.
+        check_timeline: Whether to check that the cluster supports the faults in the drill's timeline. Pass False if
+            the caller executes the timeline itself, without Outlast's usual fault implementations.
 
     Raises:
         UnavailableError: This cluster lacks a fault, capability or route.
-        ConfigError: A restore would prove nothing.
+        ConfigError: The drill asks to verify a backup by restoring it, but that restore would prove nothing.
     """
     require_own_manager(cluster.spec)
     drill = cluster.restrict(planned.drill) if isinstance(cluster, HasSafetyLimits) else planned.drill

@@ -1,4 +1,4 @@
-"""Lets consecutive probes reuse their connections.
+"""Lets consecutive status queries (probes) of a server reuse one connection.
 
 A reused connection would hide that a server refuses new connections. Connections are therefore reused only inside a
 ``keeping_probes`` block, and each check for recovery must start with new connections.
@@ -61,8 +61,8 @@ async def probe(
 ) -> T:
     """Run ``ask`` on a connection to a server, reusing an idle connection if there is one.
 
-    If a reused connection raises ``lost``, the server may have restarted, so the probe is retried on a new
-    connection.
+    ``lost`` is the exception type that means a broken connection. If a reused connection raises it, the server may
+    have restarted, so ``ask`` is retried on a new connection.
     """
     pool = _POOL.get(_Pool(is_open=False))
 

@@ -26,19 +26,21 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
         role: The role that ``outlast status`` shows for the service.
         owner: The system that the service belongs to, or None if the service works with any system.
         ports: The ports that the service listens on, by purpose. The purpose "" is the main port. Each port is
-            published as NAME or NAME/PURPOSE.
+            forwarded from this machine into the lab. The forwarded port is called NAME for the main port and
+            NAME/PURPOSE otherwise, where NAME is the service's name.
         processes: The names of the service's processes in start order, with the server last.
         logs: The paths of the service's logs by name, relative to its host's directory.
-        page: The URL path of a web page on the main port, or None. That port is published under the same number if
-            the number is free.
+        page: The URL path of a web page on the main port, or None. If there is a page, the port that is forwarded
+            from this machine gets the same number as the main port, provided that the number is free.
         relays_tls: Whether clients make TLS connections to the nodes through the service's address, so that the
             nodes' certificates must include that address.
-        runs_operator_scripts: Whether scripts on the service's host perform operator actions. A run then writes its
-            restrictions on these actions to that host too.
+        runs_operator_scripts: Whether scripts on the service's host repair the cluster as a human operator would.
+            If so, a run also writes to that host which of these actions it forbids.
         examinations: The checks that ``outlast doctor --lab`` runs in a lab with this service, by display name.
-        monitors: Whether the service is part of the monitoring stack that a suite's ``watched`` option adds to its
-            clusters.
-        builds: The programs in a cluster's ``bin`` setting that only this service runs.
+        monitors: Whether this is a monitoring service. A suite with the ``watched`` option adds all such services
+            to its clusters.
+        builds: The programs that only this service runs, and for which the cluster's ``bin`` setting can name the
+            user's own build.
     """
 
     kind: str
@@ -79,14 +81,14 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
 
 
 class SystemService(Service):
-    """A service that its owning system deploys, and that the system's cluster treats as one of its members."""
+    """A service that the system named in ``owner`` deploys itself, and manages as a member of its cluster."""
 
     async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
         """Start the service through the cluster's ``start_node``."""
         await cluster.start_node(service.name)
 
     async def is_healthy(self, cluster: Cluster, service: ServiceSpec) -> bool:
-        """Return whether the cluster's view shows the service as healthy."""
+        """Return whether the cluster's current status shows the service as healthy."""
         return (await cluster.view()).node(service.name).healthy
 
 
@@ -116,7 +118,7 @@ SERVICES: Final[Registry[Service]] = Registry("services", Service, named_by="kin
 
 
 def with_kinds(spec: ClusterSpec, kinds: Iterable[str]) -> ClusterSpec:
-    """Return the spec with a service added for each of these kinds that it lacks. Existing services are unchanged."""
+    """Return the spec with one new service for each of ``kinds`` that it has no service of yet."""
     taken = {member.name for member in spec.members()}
     added = []
     for kind in kinds:

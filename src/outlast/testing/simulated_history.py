@@ -79,8 +79,8 @@ def register_history(
 def distinct_history(model: str, n: int, *, processes: int = 100, seed: int = 1) -> Ops:
     """Return ``n`` operations on an object to which each value is written only once. O(n log n).
 
-    Half of the operations are writes, and the i-th operation to take effect writes the value i. An operation
-    takes effect at one instant, and overlaps with up to ``processes`` others.
+    About half of the operations are writes. If the i-th operation to take effect is a write, it writes the value i.
+    An operation takes effect at one instant, and at most ``processes`` operations are in progress at once.
 
     Args:
         model: ``register``, ``queue`` or ``stack``.
@@ -141,10 +141,10 @@ def _ops_from(column: npt.NDArray[np.int64], f_names: tuple[str, ...]) -> Ops:
 def list_append_history(
     n: int, *, processes: int = 16, slots: int = 10, writes_per_key: int = 32, seed: int = 1
 ) -> Txns:
-    """Return ``n`` strictly serializable transactions of 1 to 4 micro-operations, half of which are appends.
+    """Return ``n`` strictly serializable transactions, each with 1 to 4 reads or appends. About half are appends.
 
-    A transaction takes effect at one instant, and overlaps with up to ``processes / 2`` others. Time and memory
-    are O(elements).
+    A transaction takes effect at one instant, and fewer than ``processes`` transactions are in progress at once.
+    Time and memory are linear in the total length of the lists that are read.
 
     Args:
         slots: The number of keys in use at any time.
@@ -191,7 +191,7 @@ def list_append_history(
 def serial_history(
     n: int, *, lists: bool, processes: int = 5, keys: int = 3, seed: int = 1, ok_share: float = 0.85
 ) -> Ops:
-    """Return ``n`` transactions of 1 to 4 micro-operations on a serial store, as a run would record them.
+    """Return ``n`` transactions of 1 to 4 reads or writes on a serial store, as a run would record them.
 
     Args:
         lists: Append to lists and read them, instead of writing and reading registers.

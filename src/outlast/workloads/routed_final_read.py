@@ -1,4 +1,4 @@
-"""The final read of routed workloads in a lab."""
+"""Reads a workload's data back at the end of a run in a lab, for workloads that derive from ``RoutedWorkload``."""
 
 from __future__ import annotations
 
@@ -27,15 +27,16 @@ POLL_S: Final = 0.05
 
 
 class RoutedFinalRead:
-    """Reads all data back over the workloads' own routes, and compares the nodes' contents.
+    """Reads all data back, connecting as each workload's clients did, and collects each node's contents to compare.
 
-    Each node is compared after it has applied everything that was committed by the end of the read.
+    A node's contents are collected once it has applied everything that was committed by the end of the read.
 
     Args:
         configs: The configuration of each workload's first worker.
         host: The host to read from.
         folder: The run's directory, for temporary files.
-        excused: The nodes that are not required to have recovered. They are not compared, except for the leader.
+        excused: The nodes that are not required to have recovered. Their contents are not collected, unless the
+            node is the leader.
     """
 
     def __init__(
@@ -107,8 +108,9 @@ async def read_contents(
 ) -> list[NodeContent | None]:
     """Return each node's contents after it has applied ``position``, or None for a node that times out.
 
-    A log can change even without clients, through retention and timeouts. All nodes are therefore read again if
-    both their contents and their positions differ.
+    A message log can change even without clients, through retention and timeouts. Nodes that were read at different
+    positions may therefore differ harmlessly. If both the contents and the positions differ, all nodes are read
+    again, until ``CATCH_UP_TIMEOUT_S`` has passed.
     """
     deadline = scaled_deadline_ns(CATCH_UP_TIMEOUT_S)
     while True:

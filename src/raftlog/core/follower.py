@@ -61,7 +61,10 @@ def _forward(raft: Raft, message: Message) -> None:
 
 
 def _timeout_now(raft: Raft, _message: Message) -> None:
-    """Start an election for a leadership transfer. It skips the pre-vote and overrides the lease (thesis §3.10)."""
+    """Start an election at once, because the leader is transferring leadership to this node (thesis §3.10).
+
+    The election skips the pre-vote. Voters take part even if they have recently heard from the leader.
+    """
     campaign(raft, pre=False, force=True)
 
 

@@ -17,7 +17,10 @@ from raftlog.store.commands import Outcome
 
 
 class KafkaBroker:
-    """A node as seen by the Kafka clients of one listener. ``published()`` gives the view for the second listener."""
+    """A node as seen by the Kafka clients of one listener.
+
+    A node can have a second listener, which advertises other addresses. ``published()`` returns the broker for it.
+    """
 
     def __init__(self, node: Node) -> None:
         self.node = node
@@ -41,7 +44,7 @@ class KafkaBroker:
         self._core = node.controller.core
 
     def published(self) -> KafkaBroker:
-        """Return a view of this broker for the second listener, which advertises the members' published addresses."""
+        """Return a copy of this broker for the second listener, which advertises the ``published`` addresses."""
         other = copy.copy(self)
         other.listen, other._listener = self.settings.published_listen, "published"
         return other
@@ -71,7 +74,7 @@ class KafkaBroker:
     def brokers(self) -> dict[int, str]:
         """Return each member's address for this listener.
 
-        A member without a published address uses its Kafka address.
+        If a member has no address for this listener, its ordinary ``kafka`` address is used.
         """
         return {
             node: address.get(self._listener) or address["kafka"]
@@ -81,9 +84,9 @@ class KafkaBroker:
     def offline(self) -> tuple[int, ...]:
         """Return the members that have no connection to or from this node. A known leader is never included.
 
-        A node that has not joined the cluster knows nothing about the others, so it returns only itself,
-        which sends clients to the other nodes. A node that is shutting down also returns only itself. Its
-        links are closing, so it would otherwise report every other member as offline.
+        A node that has not joined the cluster knows nothing about the others, so it returns only itself, which
+        sends clients to the other nodes. A node that is shutting down and no longer leads any shard also returns
+        only itself. Its links are closing, so it would otherwise report every other member as offline.
         """
         is_leaving = self.node.stopped.is_set() and not any(shard.core.leads for shard in self.node.shards)
         if is_leaving or not self.has_joined:

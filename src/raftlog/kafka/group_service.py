@@ -44,7 +44,7 @@ class GroupService:
     # --- coordinator lifecycle ----------------------------------------------------------------------------
 
     def _now(self) -> float:
-        """Return the coordinator's time in seconds, which advances by only _STALL_S over a stall of this process.
+        """Return the coordinator's time in seconds. A longer stall of this process counts as only _STALL_S.
 
         Otherwise a stall would expire the sessions of members whose heartbeats could not be processed.
         ``tick()`` detects the stall and corrects the time.
@@ -155,8 +155,8 @@ class GroupService:
     async def commit(self, group: str, sender: Heartbeat, offsets: dict[tuple[str, int], Committed]) -> str:
         """Commit offsets. Return the error, or "" for none.
 
-        A sender without a generation is an admin client or assigns partitions to itself. It may commit only while
-        the group is empty.
+        A sender without a group generation is either an admin client or a consumer that assigns partitions to
+        itself. Such a sender may commit only while the group is empty.
         """
         generation, member = NO_GENERATION, ""
         view = self.view(group) if sender.generation < 0 else None
@@ -180,7 +180,8 @@ class GroupService:
             return "NON_EMPTY_GROUP"
         coordinator.drop_if_empty(group)
         error = await self.write(consumer_groups.delete(group))
-        # A group that has only issued member IDs is not in the log.
+        # GROUP_ID_NOT_FOUND counts as success here. A group that has only handed out member IDs exists in the
+        # coordinator's memory, but was never written to the Raft log.
         return "" if error == "GROUP_ID_NOT_FOUND" else error
 
     async def write(self, command: bytes) -> str:

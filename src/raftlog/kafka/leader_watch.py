@@ -1,4 +1,4 @@
-"""Waits for an election to finish, on behalf of requests that some clients do not retry."""
+"""Lets a request wait for an election to finish instead of failing, because some clients would not retry it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from raftlog.config import NodeConfig
 from raftlog.node.ready_loop import ReadyLoop, ask
 
 _ELECTION_TIMEOUTS: Final = 5
-"""The length of the wait in election timeouts, which is enough for two elections."""
+"""How long a request waits for a leader, as a multiple of the election timeout. It is enough for two elections."""
 _WAIT_S_MIN, _WAIT_S_MAX = 2.0, 10.0
 _POLL_S: Final = 0.01
 

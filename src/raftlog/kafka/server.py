@@ -43,7 +43,10 @@ _SWEEP_S: Final = 0.1
 _ARRIVAL_S: Final = 60.0
 """The time within which a large request must be received completely."""
 _TINY_BYTES: Final = 4 << 10
-"""The size up to which a response is not counted as unread, until the send buffer exceeds SMALL_BYTES."""
+"""The size up to which a response is not counted towards a client's unread bytes when it is queued.
+
+Such responses are still counted once the transport's send buffer exceeds SMALL_BYTES.
+"""
 _TLS_WRITE_BYTES: Final = 256 << 10
 """The limit on the bytes in one write to a TLS transport.
 
@@ -73,9 +76,12 @@ class ClientConnection(asyncio.Protocol):
         self._held = self._retired = False
         self._turns = server.broker.node.turns
         self._current: PendingResponse | None = None
-        """The slot of the non-Produce request that is being processed, if any."""
+        """The place in the response queue of the non-Produce request that is being processed, if there is one."""
         self._proposing: Iterator[ProduceStep] | None = None
-        """The remaining steps of a Produce that is not on the fast path. Later requests wait until they are done."""
+        """The remaining steps of a Produce request that ``_produce_many`` is handling, or None.
+
+        Later requests wait until these steps are done.
+        """
         self._arrives_until = 0.0
         self.host = ""
         self.origin = Origin(secrets.randbits(62), server.broker.node.controller.ready_loop.applied)
@@ -103,7 +109,8 @@ class ClientConnection(asyncio.Protocol):
         self._broker.fetches.forget(self)
         if self._task is not None:
             self._task.cancel()
-        # Break the reference cycles. Each of these refers to a request and back to this connection.
+        # Break the reference cycles. The task, the Produce steps and each slot's timeout callback all refer to a
+        # request and back to this connection.
         self._task = self._proposing = None
         for slot in self._slots:
             slot.late = None
@@ -260,7 +267,8 @@ class ClientConnection(asyncio.Protocol):
         run, produces = read_run(version, request, at), self._broker.produces
         room = _REQUESTS_MAX - self._unanswered
         if run is None or (place := produces.admit(self.user, run, self._buffer, room)) is None:
-            # The general path also reports why a batch is rejected.
+            # The request does not qualify for the fast path below. ``_produce_many`` handles any Produce request,
+            # and also reports why a batch is rejected.
             self._produce_many(version, head, request, at)
             return
         slot, (shard, partition) = self._slot(len(run.requests)), place
@@ -370,7 +378,11 @@ class ClientConnection(asyncio.Protocol):
         self._server.write(self, [])
 
     def sweep(self, now: float) -> None:
-        """Enforce the login, arrival and request deadlines, close a revoked user's connection, and resume if paused."""
+        """Do the periodic checks of this connection.
+
+        Close it if the login or the receipt of a request has taken too long, or if its user was revoked. Resume
+        reading if backpressure allows that again, and answer the requests that have timed out.
+        """
         if (now > self._login_until) if self._login else self._is_revoked():
             self.close()
         if self._held or self.unread:
@@ -397,7 +409,10 @@ class ClientConnection(asyncio.Protocol):
             self._transport.abort()
 
     def out_of_memory(self) -> None:
-        """Drop this client after a MemoryError. If the node stopped, the retries would stop each new leader in turn."""
+        """Drop this client after a MemoryError, and keep the node running.
+
+        If the node stopped instead, the client would retry its request and stop each new leader in turn.
+        """
         self._buffer.clear()
         log.error("out of memory while handling a request")
         self.abort()

@@ -61,7 +61,7 @@ class TlsListener:
                     await self._make_room()
 
     async def _make_room(self) -> None:
-        """Wait briefly for a handshake to finish, or else cancel the oldest, so that idle clients block nobody."""
+        """Wait briefly for a handshake to finish, or else cancel the oldest, so idle clients cannot block others."""
         done, _ = await asyncio.wait(self._handshakes, timeout=_PAUSE_S, return_when=asyncio.FIRST_COMPLETED)
         if not done:
             self._handshakes[0].cancel()

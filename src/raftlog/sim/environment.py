@@ -20,7 +20,7 @@ from raftlog.sim.invariants import Invariants
 from raftlog.store.versions import NEWEST, Version
 
 State = tuple[str, int]
-"""The content of a snapshot: the digest of all applied entries, and the command version that it requires."""
+"""A snapshot's content: the digest of all applied entries, and the version needed to understand their commands."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,13 +44,16 @@ class FaultProfile:
     compact_after: int = 60
     append_bytes_max: int = 64
     eager_commit: bool = False
-    """The core's ``eager_commit`` setting. The real node uses False, and HARSH uses True to test both code paths."""
+    """Whether the leader sends each new commit index to the followers at once.
+
+    A real node uses False. The HARSH profile uses True, so that both code paths are tested.
+    """
     membership: float = 0.12
     """The fraction of faults that are membership changes."""
     founded: bool = False
-    """Whether the cluster starts with its members' store ids recorded, as if it had already had its first election.
+    """Whether the cluster starts as if it had already had its first election, with each member's disk id recorded.
 
-    The first election needs every vote, which takes a long time when faults are frequent.
+    This skips the first election, which needs every member's vote and so takes long when faults are frequent.
     """
     wipe: float = 0.0
     """The fraction of faults that wipe a disk. Use it only without membership changes, so that a majority remains."""
@@ -84,7 +87,8 @@ class Environment:
     Args:
         seed: The seed for all random choices.
         founders: The number of initial members. One more node exists and waits to be added.
-        deliver: Passes an arriving message to its node, with the sender's snapshot content and version.
+        deliver: A callback that passes an arriving message to its node. It also receives the content of the
+            sender's snapshot and the sender's program version.
     """
 
     def __init__(
@@ -135,8 +139,8 @@ class Environment:
     def send(self, message: Message, state: State) -> None:
         """Send a message, which may be lost, delayed, duplicated or reordered.
 
-        As on a real connection, the message is tied to the store id and version that each end has now. It is
-        dropped if the receiver's store id or version has changed by the time it arrives.
+        As on a real connection, the message is tied to the disk id and the program version that each end has now.
+        It is dropped if the receiver's disk id or version has changed by the time it arrives.
 
         Args:
             state: The content of the sender's snapshot.
@@ -173,7 +177,11 @@ class Environment:
         return str(self.disks[number].store)
 
     def wipe(self, number: int, *, joins: bool = False) -> None:
-        """Give a stopped node a new, empty disk. With ``joins``, the node waits to be added."""
+        """Give a stopped node a new, empty disk.
+
+        If ``joins`` is true, the node waits to be added to the cluster. Otherwise it starts with the initial
+        membership.
+        """
         store = UUID(int=self.disks[number].store.int + 1)
         self.disks[number] = SimDisk(number, Membership() if joins else self._founding, store)
         self.invariants.forget(number)
@@ -188,8 +196,8 @@ class Environment:
     def durable_copies(self, index: int, term: int, members: Membership) -> int:
         """Return how many voters have an entry durably on disk. A voter whose disk was wiped counts as having it.
 
-        A copy does not count if its holder would vote for a node that lacks the entry (Raft §5.4.2, figure
-        8).
+        A voter's copy does not count if another voter lacks the entry but has a later last term. That other voter
+        could win the first one's vote and overwrite the entry (Raft §5.4.2, figure 8).
         """
         stores = dict(members.stores)
         disks = [self.disks[number] for number in members.voters if stores.get(number) == self.store(number)]

@@ -27,7 +27,7 @@ from raftlog.store.transaction_index import TransactionIndex
 log = logging.getLogger("raftlog")
 
 INDEX_BYTES: Final = 8 << 10
-"""The minimum distance between index entries.
+"""The minimum distance between index entries, in bytes of the partition's file.
 
 It must be the same on every node, because time-based retention deletes records up to an index entry.
 """
@@ -45,7 +45,8 @@ class Piece(NamedTuple):
 
     Attributes:
         base: The first offset in the file.
-        generation: For a file that compaction wrote, the index of the log entry that started it. Otherwise 0.
+        generation: If compaction wrote the file, the index of the Raft log entry that started that compaction.
+            Otherwise 0.
     """
 
     base: int
@@ -89,7 +90,10 @@ class PartitionFile:
     epochs: dict[int, int] = field(default_factory=dict)
     """The first offset of each leader epoch."""
     chunks: array[int] = field(default_factory=lambda: array("q", [0]))
-    """For each chunk, its start position << 32 | the checksum of all bytes before it."""
+    """One integer for each chunk of the file.
+
+    The high 32 bits are the chunk's start position, and the low 32 bits are the CRC-32 of all bytes before it.
+    """
     unverified: set[int] = field(default_factory=set)
     """The numbers of the chunks that this process has neither written nor read."""
     saved: int = 0
@@ -145,7 +149,8 @@ class PartitionFile:
     def grow(self, data: bytes | bytearray | memoryview) -> None:
         """Update the length and checksums for bytes that were appended to the file.
 
-        The update is atomic, because a flush that fails during a client's fetch is retried.
+        If this raises, nothing has been changed. That matters because a flush that fails during a client's fetch is
+        retried.
         """
         length, crc = self.length + len(data), crc32(data, self.crc)
         if length - (self.chunks[-1] >> 32) >= _CHUNK_BYTES:
@@ -185,13 +190,15 @@ class PartitionFile:
         return numbers.tobytes()
 
     def restore(self, descriptor: int, piece: Piece, transactions: TransactionIndex | None) -> None:
-        """Restore the file to ``piece``, by truncating it and reading the part that the saved index does not cover.
+        """Truncate the file to the length that a snapshot recorded in ``piece``, and rebuild its index in memory.
+
+        The saved index is loaded if it is usable, and only the bytes that it does not cover are read.
 
         Raises CorruptError or OSError. O(index + bytes read).
 
         Args:
-            transactions: The transaction index as of the end of the previous file, which is updated. It is
-                None for a staged file.
+            transactions: The transaction index as it was at the end of the previous file. This call updates it. It
+                is None for a file that compaction is still writing, and the saved index is then not used.
         """
         surplus = os.fstat(descriptor).st_size - piece.length
         if surplus < 0:

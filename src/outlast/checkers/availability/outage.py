@@ -1,4 +1,4 @@
-"""Measures downtime (RTO): the longest time after a fault in which no write was acknowledged and survived."""
+"""Measures downtime (RTO): the longest time after a fault without an acknowledged write that survived the run."""
 
 from __future__ import annotations
 
@@ -31,13 +31,14 @@ from outlast.units import NS_PER_S
 _MANAGERS = ("manager", "dcs")
 
 _SAME_REPORT_NS: Final = 100
-"""The interval, in nanoseconds, within which acks are taken to come from one line of a program's output."""
+"""Acks that are at most this many nanoseconds apart are assumed to come from one output line of a user's program."""
 
 _IDLE_NS_MAX: Final = NS_PER_S // 4
 _IDLE_SHARE_MAX: Final = 0.1
-"""The fraction of the reconnection time (``route_s``) for which the clients may have been idle.
+"""The tolerance for client idle time, as a fraction of the time from the promotion to the first ack (``route_s``).
 
-The reconnection time is not reported if the idle time exceeds both this fraction and ``_IDLE_NS_MAX``.
+Time in which the clients sent nothing inflates ``route_s``. It is therefore not reported if the idle time exceeds
+both this fraction and ``_IDLE_NS_MAX``.
 """
 
 OPEN_NS_MIN: Final = NS_PER_S // 10
@@ -80,7 +81,9 @@ class Gap:
 
 
 def availability(history: History, workload: str = "append", *, lasting: bool = True) -> float:
-    """Return the fraction of the application's operations that succeeded and, if ``lasting`` is set, survived.
+    """Return the fraction of the application's operations that succeeded.
+
+    If ``lasting`` is true, a write counts as successful only if it also survived until the final read.
 
     An operation that was due but not sent counts as failed. Outlast's own probes do not count, and neither do
     operations that were due before the workload started, while the clients were still connecting.
@@ -175,7 +178,8 @@ def _partition_gaps(
     until = np.full(len(ops), NEVER)
     until[by_process[:-1][is_followed]] = ops.invoke_ns[by_process[1:][is_followed]]
     until[survived] = ops.complete_ns[survived]
-    # Operations that were not sent belong to a separate process, which is not a client and never waits.
+    # Operations that were due but never sent are recorded as failures of a separate process, which is not a client
+    # and never waits. So leave out each process whose operations all failed.
     is_client = np.isin(ops.process, np.unique(ops.process[~ops.outcome_is(Outcome.FAIL)]))
     asked = np.flatnonzero(
         writes & is_client & (ops.key != NONE) & (until > begin_ns) & (ops.invoke_ns < end_ns)
@@ -195,8 +199,9 @@ def _partition_gaps(
         place = int(np.argmax(np.where(ends == NEVER, 0, ends - starts)))
         if ends[place] != NEVER:
             yield Gap(int(starts[place]), int(ends[place]), ended=True, partition=partition)
-        # A client that is pinned to another node is always refused, so allow for the usual interval between
-        # acks: the next one may not have been due yet.
+        # A client that is pinned to a node other than the partition's leader is always refused, so it always
+        # appears to be waiting. Allow for the usual interval between acks, because the next ack may not have been
+        # due yet.
         pause_ns = 2 * int(np.median(np.diff(acks))) if len(acks) > 2 else 0
         if ends[-1] == NEVER and end_ns - starts[-1] >= OPEN_NS_MIN + pause_ns:
             yield Gap(int(starts[-1]), end_ns, ended=False, partition=partition)
@@ -210,9 +215,8 @@ def _first_asked(history: History, writes: Mask, moments: I64) -> I64:
     ops = history.ops
     invoked, completed = ops.invoke_ns[writes], ops.complete_ns[writes]
     begun = np.sort(invoked)
-    ended = np.sort(
-        np.where(completed == NEVER, invoked, completed)
-    )  # An operation that never completed has lost its client, so it does not count as in flight.
+    # An operation that never completed has lost its client, so it does not count as in flight.
+    ended = np.sort(np.where(completed == NEVER, invoked, completed))
     after = np.searchsorted(begun, moments, side="right")
     following = np.append(begun, NEVER)[after]
     is_open = after > np.searchsorted(ended, moments, side="right")
@@ -276,11 +280,13 @@ class Outage:
         limit: The limit in seconds, or None to measure without a limit.
         lasting: Whether an ack counts only if the final read finds its write. Use False if the workload's
             values cannot be read back or were deleted on purpose.
-        always_asking: Whether the clients are programs that may be waiting at any time, without a recorded
-            operation. ``lasting=False`` implies this.
-        required: Whether the user set the limit explicitly, in which case a program must report its
-            operations.
-        per_fault: Whether the limit starts again at each fault that removes a member.
+        always_asking: Whether to assume that the clients are always waiting for the database, even when the history
+            shows no operation in flight. This suits a user's program, which reports an operation only when it
+            completes. ``lasting=False`` implies this.
+        required: Whether the user set the limit explicitly. If so, a user's program that reports no operations gets
+            the verdict ``unknown`` instead of ``pass``.
+        per_fault: Whether the limit is extended if a further fault takes a member down or partitions the network
+            before the cluster has recovered.
     """
 
     workload: str = "append"

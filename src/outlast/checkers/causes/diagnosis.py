@@ -1,4 +1,7 @@
-"""Finds the first rule that matches the logs for a finding's node and period, and quotes the matching lines."""
+"""Explains why a check did not pass, by matching rules for known causes against the run's logs.
+
+The first rule that matches for the affected node and period gives the cause, and the matching lines are quoted.
+"""
 
 from __future__ import annotations
 
@@ -53,13 +56,14 @@ class Diagnostician:
     """Explains the findings of one run.
 
     Attributes:
-        rules: The cause rules, in the order in which they are tried.
-        settings: The cluster's settings by dotted name, and the run's ``route``, all as text.
+        rules: The rules that recognise known causes in the logs, in the order in which they are tried.
+        settings: The cluster's settings as text, by dotted name. The additional key ``route`` holds how the run's
+            clients reached the primary.
         kinds: The kind of each member that is not a node, by name, such as ``dcs``, ``monitor`` or ``proxy``.
         advise: Adds a suggested change of settings to a finding that a rule has explained.
         steps: For each step of a failover, the log line that shows that it was completed.
         knows_settings: Whether a setting that is missing from ``settings`` is unset, as opposed to unknown.
-        standby_rules: The manager's reasons for not promoting a standby.
+        standby_rules: The rules that recognise why the cluster manager did not promote a standby.
     """
 
     rules: Sequence[CauseRule] = ()
@@ -156,7 +160,10 @@ class Diagnostician:
 
 
 def _allowed_wait_s(finding: Finding, symptom: Symptom, history: History) -> float:
-    """Return the shortest wait that would fail the check by itself, or infinity if no wait would."""
+    """Return the shortest wait, such as for a configured timeout, that is enough to make the check fail.
+
+    Return infinity if no wait would make it fail.
+    """
     if symptom.kind == "no-failover":
         return 0.0
     slowed = definition_of(finding.name).slowed
@@ -169,7 +176,11 @@ def _allowed_wait_s(finding: Finding, symptom: Symptom, history: History) -> flo
 
 
 def _notable(history: History, symptoms: Sequence[Symptom]) -> Iterator[Said]:
-    """Yield the warnings and errors that were logged in a symptom's period, in time order and without repeats."""
+    """Yield the warnings and errors that were logged during or shortly before the problems in ``symptoms``.
+
+    The lines are in time order. Routine messages are left out, and so are repeats that differ only in their
+    numbers.
+    """
     known = set()
     for line in sorted(history.said, key=lambda line: line.at_ns):
         text = re.sub(r"\d+", "", line.text)
@@ -180,7 +191,9 @@ def _notable(history: History, symptoms: Sequence[Symptom]) -> Iterator[Said]:
 
 
 def _fault_lines(history: History) -> Iterator[Said]:
-    """Yield a synthetic log line for each target of each fault, lasting until the fault ends.
+    """Yield a synthetic log line for each target of each fault, so that rules can match faults like log messages.
+
+    Each line spans the time from the fault's start to its end.
 
     Faults that are known to have had no effect are skipped.
     """
@@ -195,7 +208,7 @@ def _fault_lines(history: History) -> Iterator[Said]:
 
 
 def _client_lines(history: History, symptom: Symptom) -> Iterator[Said]:
-    """Yield a synthetic log line for each distinct error that operations received in the symptom's period."""
+    """Yield a synthetic log line for each distinct error that operations received while the problem lasted."""
     ops = history.ops
     ended = np.flatnonzero(
         (ops.error >= 0) & (ops.complete_ns >= symptom.start_ns) & (ops.complete_ns <= symptom.end_ns)
@@ -207,7 +220,7 @@ def _client_lines(history: History, symptom: Symptom) -> Iterator[Said]:
 
 
 def _connection_lines(history: History, symptom: Symptom) -> Iterator[Said]:
-    """Yield a synthetic log line for each distinct error that refused a new connection in the symptom's period."""
+    """Yield a synthetic log line for each distinct error with which a connection was refused during the problem."""
     moments_ns: dict[str, list[int]] = {}
     for attempt in history.connections:
         if attempt.outcome == "refused" and symptom.start_ns <= attempt.end_ns <= symptom.end_ns:
@@ -266,7 +279,11 @@ def _stopped(step: str, evidence: str) -> Cause:
 def _lock_steps(
     symptom: Symptom, history: History, logged_ns: Mapping[str, int | None]
 ) -> dict[str, int | None]:
-    """Return when the old primary lost the leader lock and when another node took it; {} if there is no lock."""
+    """Return when the old primary lost the leader lock ("detection") and when another node took it ("election").
+
+    If the samples of the lock do not show a step, its time is taken from ``logged_ns``. Return {} if the run has no
+    samples of a leader lock.
+    """
     samples = [seen for seen in history.observations if seen.source == "dcs" and seen.node]
     during = [seen for seen in samples if symptom.start_ns <= seen.at_ns <= symptom.end_ns]
     moments_ns = {

@@ -6,8 +6,8 @@ write, so that the register keeps its value, which is possible only if the hidde
 that time. This is the only choice that the sweep makes, and it backtracks if a choice was wrong. Sets of pending
 operations are bit masks that numpy computes in advance.
 
-Reaching the end proves linearizability. Giving up proves nothing, and leaves the register to the search. The
-cost is O(n log n), and about 1 µs per operation unless many choices are wrong.
+Reaching the end proves linearizability. Giving up proves nothing, and the register must then be checked by the full
+linearizability search. The cost is O(n log n), and about 1 µs per operation unless many choices are wrong.
 
 Source: Lowe, "Testing for Linearizability" (CCPE 2017), for just-in-time linearization. Hidden writes are
 Outlast's addition.
@@ -31,7 +31,7 @@ _OPEN_MAX: Final = 512
 With more, the bit masks use too much memory.
 """
 _BACKTRACKS: Final = 50_000
-"""How often the sweep may backtrack without getting further, before it gives up."""
+"""How many times the algorithm may backtrack without reaching a later event than before. It then gives up."""
 _READ_BEGINS, _READ_RETURNS, _WRITE_BEGINS, _WRITE_RETURNS = range(4)
 
 
@@ -39,7 +39,7 @@ def sweep(ops: Intervals, writes: Mask, initial: int) -> bool:
     """Return whether a linearization was found for the operations on one register.
 
     Args:
-        initial: The code of the register's initial value.
+        initial: The register's initial value, in the same integer encoding as the operations' values.
     """
     op, returns = _events(ops)
     bits = _bits(op, returns)
@@ -63,7 +63,7 @@ def sweep(ops: Intervals, writes: Mask, initial: int) -> bool:
 
 
 def _events(ops: Intervals) -> tuple[I64, Mask]:
-    """Return, for each event in time order, its operation and whether it is the completion."""
+    """Return two arrays over the events in time order: each event's operation, and whether the event completes it."""
     op = np.argsort(np.concatenate([ops.begin, ops.end]), kind="stable")
     returns = op >= len(ops)
     op %= len(ops)
@@ -71,7 +71,7 @@ def _events(ops: Intervals) -> tuple[I64, Mask]:
 
 
 def _bits(op: I64, returns: Mask) -> npt.NDArray[Any] | None:
-    """Give each operation a bit that no concurrent operation has. Return None if too many are concurrent."""
+    """Assign each operation a mask bit that no concurrent operation shares. Return None if too many are concurrent."""
     n = len(op) // 2
     width = int((2 * np.arange(1, n + 1) - 1 - np.flatnonzero(~returns)).max())
     if width > _OPEN_MAX:
@@ -97,14 +97,14 @@ def _run(columns: list[Sequence[int]], held: int) -> bool:
     """Run the sweep, and return whether it reached the end.
 
     Args:
-        columns: The arrays that describe each event. ``readers`` and ``writers`` are the masks of the reads
-            and writes with the event's value that are pending after it, and ``all_open`` is the mask of all
-            pending operations.
-        held: The code of the register's initial value.
+        columns: The arrays with one element per event, unpacked below. Three of them hold bit masks of the
+            operations that are pending after the event. ``readers`` has the reads with the event's value,
+            ``writers`` has the writes with that value, and ``all_open`` has all of them.
+        held: The register's initial value, in the same integer encoding as the operations' values.
     """
     kinds, bits, values, readers, writers, all_open, read_next = columns
-    # ``done`` is the mask of the pending operations that have taken effect, and ``covered`` of those that
-    # were pending at the latest write.
+    # ``done`` is the mask of the pending operations that have taken effect. ``covered`` is the mask of the pending
+    # operations that were already pending when the latest write took effect.
     done = covered = 0
     untried: deque[tuple[int, int, int, int]] = deque(maxlen=_BACKTRACKS)
     tried: set[tuple[int, int, int, int]] = set()

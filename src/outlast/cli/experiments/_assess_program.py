@@ -109,7 +109,7 @@ def _cluster(sources: Sequence[str], overrides: Sequence[str]) -> ClusterSpec:
 
 
 def _template(program: Sequence[str], options: AssessOptions, overrides: Sequence[str]) -> DrillSpec:
-    """Return a drill that has the program as its workload, and no limits. Raises ConfigError."""
+    """Return a drill whose workload is the user's program, with an empty ``checks`` section. Raises ConfigError."""
     for override in map(parse_override, overrides):
         if override.path[:2] != _PARAMETERS:
             raise ConfigError(

@@ -27,7 +27,10 @@ from outlast.report.statistics import wilson
 from outlast.report.suite_report import SKIPPED
 
 REUSE_ROUND: Final = 20
-"""The number of runs per cell in a round when labs are reused. A lab can only be reused within its own cell."""
+"""How many runs of one cell (combination of settings) start in a row when labs are reused.
+
+A lab can be reused only by runs with the same settings.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,9 +38,10 @@ class Until:
     """The conditions that end a campaign.
 
     Attributes:
-        runs: The number of runs per cell.
+        runs: The number of runs for each cell, which is one combination of settings.
         failure: Whether to stop after the first failure.
-        within: Stop a cell once the confidence interval of its failure rate has at most this half-width.
+        within: A cell gets no further runs once the confidence interval of its failure rate has at most this
+            half-width.
         time_s: Start no new run after this many seconds.
     """
 
@@ -68,12 +72,12 @@ class _Run:
 
 @runtime_checkable
 class RunsCells(Protocol):
-    """An executor that runs a campaign's cell directly from its settings, without a command line."""
+    """An executor that is given a run's settings directly, instead of a command line."""
 
     places: int
 
     async def run_cell(self, settings: str, seed: int) -> RunEnd:
-        """Run the cell with these settings once. If this is cancelled, it cleans up the run."""
+        """Make one run with these settings. If the call is cancelled, it cleans up the run."""
         ...
 
 
@@ -82,8 +86,8 @@ class Campaign:
 
     Args:
         say: Receives a progress message for each run that finishes or is retried.
-        round_runs: The number of runs per cell in a round. The default is 1, or ``REUSE_ROUND`` if labs are
-            reused.
+        round_runs: How many runs with one combination of settings start in a row, before the next combination has
+            its turn. The default is 1, or ``REUSE_ROUND`` if labs are reused.
         tries: The maximum number of attempts for a run whose result is inconclusive.
     """
 
@@ -149,7 +153,7 @@ class Campaign:
         return _Run(cell, run.number, is_repeat=True)
 
     def _missing(self) -> Iterator[_Run]:
-        """Yield the runs that have no row yet, in rounds."""
+        """Yield the runs that have no stored result yet, taking the combinations of settings in turn."""
         done = {(run.settings, run.number) for run in self._store.runs}
         plan, runs, step = self._store.plan, self._until.runs, self._round_runs
         for first in range(0, runs, step):
@@ -170,7 +174,7 @@ class Campaign:
         return next((run for run in self._left if not self._is_known(run.settings)), None)
 
     def _is_known(self, settings: str) -> bool:
-        """Return whether a cell is finished early, because it was skipped or its failure rate is precise enough."""
+        """Return whether these settings need no more runs: a run was skipped, or the failure rate is precise enough."""
         if self._verdicts[settings, SKIPPED]:
             return True
         failed = self._verdicts[settings, "fail"]
@@ -189,8 +193,8 @@ class Campaign:
         """Store a run's result, or queue the run for a retry.
 
         Args:
-            places: The concurrency limit when the run started. The new limit is derived from it, so that
-                several runs that suffer from the same overload lower the limit only once.
+            places: The concurrency limit when the run started. A retry lowers the limit to one below this value, so
+                several runs that suffer from the same overload lower it only once.
         """
         why = end.disturbed
         again = why and run.tries < self._tries

@@ -51,8 +51,8 @@ class DiskFault(Fault):
 async def mount_again(cluster: Cluster, targets: Sequence[str]) -> None:
     """Remount the targets' stopped disks, then boot the targets and start their services.
 
-    A host is powered off before its disks are remounted. A lock serializes this, because two faults on the
-    same disk may be healed at the same time.
+    A host is powered off before its disks are remounted. The remounting runs under a lock, because two faults on
+    the same disk may be healed at the same time.
     """
     async with exclusive_lock(
         cluster.lab.folder / LOCK, MOUNT_S, "another process is still mounting this lab's disks"

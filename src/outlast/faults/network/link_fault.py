@@ -38,13 +38,16 @@ _SIGMAS: Final = 5
 
 
 class LinkFault(NetFault):
-    """Applies conditions to the targets' links. Subclasses define the conditions and how to verify a link."""
+    """A fault that impairs the targets' network links, for example with delay or packet loss.
+
+    Subclasses define the impairment, and how to verify it on a link.
+    """
 
     packets: Packets = Packets.ALL
 
     @abstractmethod
     def conditions(self, params: Mapping[str, JSON]) -> Conditions:
-        """Return the conditions that the parameters specify. Raises ValueError if they are invalid."""
+        """Return the impairments, such as delay or loss, that the parameters specify. Raises ValueError if invalid."""
 
     def rules(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
@@ -144,7 +147,10 @@ def around(
 
 
 def enough_to_show(percent: float) -> int:
-    """Return how many packets to send so that this percentage of them is detectable, within fixed bounds."""
+    """Return how many probe packets to send to detect an impairment that affects ``percent`` percent of packets.
+
+    The result is between ``_COUNT_MIN`` and ``_COUNT_MAX``.
+    """
     return min(_COUNT_MAX, max(_COUNT_MIN, math.ceil(_SHOWING * 100 / percent)))
 
 

@@ -45,10 +45,12 @@ def send_signal(pid: int, number: signal.Signals) -> None:
 def crash_loop() -> int:
     """Kill a program repeatedly.
 
-    The arguments are the period in seconds, the program's name, and optionally its pid file and either
-    ``tree`` (the default) or ``parent``. With a pid file, the process that the file names is killed. Without
-    a pid file, processes are selected by name, and several names can be separated by commas. ``tree`` also
-    kills child processes with a matching name, and ``parent`` does not.
+    The command-line arguments are the period in seconds and the program's name. Two more may follow, and must be
+    given together: the path of a pid file (or ""), and either ``tree`` (the default) or ``parent``.
+
+    With a pid file, the process that the file names is killed. Without one, processes are selected by name, and
+    several names can be separated by commas. ``tree`` also kills child processes with a matching name, and
+    ``parent`` does not.
     """
     period_s, process = float(sys.argv[1]), sys.argv[2]
     pid_file, extent = sys.argv[3:] or ("", "tree")

@@ -123,7 +123,7 @@ class OwnNet:
         return {}
 
     def _socket(self, message: messages.Message, _fds: list[int], caller: socket.socket) -> None:
-        """Open a probe socket and pass it to the caller."""
+        """Open a socket on this host for sending or receiving test packets, and pass it to the caller."""
         port, stream, is_free = int(str(message["port"])), bool(message["stream"]), True
         if message["receives"]:
             opened, is_free = self._host.open_receiver(port, stream=stream)

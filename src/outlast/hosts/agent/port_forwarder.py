@@ -1,4 +1,4 @@
-"""The gate: a port forwarder that serves a lab's published ports and opens connections into the lab.
+"""The port forwarder ("gate"), which forwards ports on this machine into a lab and opens connections into the lab.
 
 A listening socket stays in the network namespace in which it was created, no matter which process accepts
 from it. Outlast therefore creates the socket on the machine's 127.0.0.1 and passes it to the gate. The gate

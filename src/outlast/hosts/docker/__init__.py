@@ -1,1 +1,1 @@
-"""The Docker runtime: one container for each host and one for the lab, on a private network."""
+"""The Docker runtime: one container for each host, plus one for the lab as a whole, on a private network."""

@@ -48,7 +48,10 @@ async def join(lab_folder: Path, name: str, subnet: IPv4Network) -> str:
 
 
 async def is_left(lab_folder: Path, name: str) -> bool:
-    """Return whether the network exists, belongs to this state directory, and is used by no other lab."""
+    """Return whether the network can be removed.
+
+    That is so if it exists, was created by a lab in the same state directory, and is used by no other lab.
+    """
     for other in lab_folder.parent.iterdir():
         with contextlib.suppress(HostError):
             if other != lab_folder and saved_lab(other).get("made_from", {}).get("network") == name:

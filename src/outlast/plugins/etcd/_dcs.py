@@ -58,7 +58,10 @@ class EtcdDcs(EtcdCluster):
         return int(header["revision"])
 
     async def content(self, node: str, position: int) -> NodeContent | None:
-        """Return a hash of the member's local copy of all keys at a revision, or None if it cannot serve that yet."""
+        """Return a hash of the member's local copy of all keys at the revision ``position``.
+
+        Return None if the request fails, for example because the member has not reached that revision yet.
+        """
         request = {**_ALL_KEYS, "revision": position, "serializable": True}
         try:
             pairs = (await self._key_request(node, "/v3/kv/range", request)).field("kvs")

@@ -1,4 +1,4 @@
-"""The client factories and final reads for the ``kafka`` protocol."""
+"""Defines how each Kafka workload creates its clients, and how it reads its data back at the end."""
 
 from __future__ import annotations
 

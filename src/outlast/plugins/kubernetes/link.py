@@ -1,7 +1,10 @@
-"""Connects this process to a cluster's pod network: loopback ports forward through the relay to pods and Services.
+"""Connects this process to a cluster's pod network, by forwarding loopback ports to pods and Services.
 
-The link runs in its own thread, so it outlives event loops and can serve clients that block their loop, as
-tests do. The ports stay the same for the life of the process, even when pods and relays are replaced.
+The traffic passes through the relay, which is a helper pod that Outlast starts in the cluster.
+
+The link runs in its own thread. It therefore outlives the callers' event loops, and can serve clients that block
+their own loop, as tests do. The ports stay the same for the life of the process, even when pods and relays are
+replaced.
 """
 
 from __future__ import annotations
@@ -34,7 +37,7 @@ IDLE_S: Final = 30.0
 """The seconds after which an unused link is closed. Links go idle in long-lived processes such as the web interface."""
 RETRY_S: Final = 2.0
 GIVE_UP_S: Final = 30.0
-"""The seconds for which relay starts may keep failing before Outlast stops waiting for the database."""
+"""If the relay pod keeps failing to start for this many seconds, Outlast stops waiting for the database."""
 TICK_S: Final = 0.1
 
 T = TypeVar("T")
@@ -114,17 +117,20 @@ class RelayLink:
 
     @property
     def relay_node(self) -> str:
-        """The Kubernetes node of the relay, or ""."""
+        """The Kubernetes node on which the relay pod runs, or "" if there is no relay pod."""
         return relay.node if (relay := self._relay) else ""
 
     @property
     def lasting_failure(self) -> str:
-        """Why every attempt to start a relay has failed for ``GIVE_UP_S``, or ""."""
+        """The latest error, if attempts to start the relay pod have kept failing for ``GIVE_UP_S``. Otherwise ""."""
         since, reason = self._failure or (0.0, "")
         return reason if self._relay is None and self._failed_at - since >= GIVE_UP_S else ""
 
     def trouble(self, since_ns: int) -> str:
-        """Describe the relay's first loss or stall since the monotonic time ``since_ns``, or return ""."""
+        """Describe the first problem with the relay pod or the pod watch since the monotonic time ``since_ns``.
+
+        Return "" if there was none.
+        """
         return next((what for at_ns, what in self._incidents if at_ns >= since_ns), "")
 
     def port(self, destination: Destination) -> int:
@@ -164,7 +170,10 @@ class RelayLink:
         return self.watch.pods if self.watch.is_current else await _in_thread(self._pods())
 
     async def relay_plan(self) -> RelayPlan:
-        """Return the plan that started the relay, whose image is known to have Python. The link must be open."""
+        """Return the settings with which the relay pod was started. The link must be open.
+
+        The image that they name is known to have Python.
+        """
         return (self._relay or await _in_thread(self._relayed())).plan
 
     async def move_from(self, nodes: Collection[str]) -> None:
@@ -203,7 +212,8 @@ class RelayLink:
     async def _prepare(self, need: Destination | SecretPassfile) -> None:
         if isinstance(need, SecretPassfile):
             await need.read(self._kubectl)
-            self._hide("PGPASSWORD")  # libpq would prefer it to the Secret, and send it to this cluster
+            # libpq would prefer the user's PGPASSWORD to the Secret's password, and would send it to this cluster.
+            self._hide("PGPASSWORD")
         else:
             self._hide("PGHOSTADDR")
             if need.kind == "service":
@@ -340,7 +350,8 @@ class RelayLink:
             atexit.unregister(self._close_at_exit)
 
     def _close_at_exit(self) -> None:
-        with contextlib.suppress(KeyboardInterrupt):  # the reaper deletes the pod anyway
+        # It is safe to interrupt this, because a separate shell process deletes the relay pod when Outlast exits.
+        with contextlib.suppress(KeyboardInterrupt):
             asyncio.run_coroutine_threadsafe(self._close(), _loop()).result()
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:

@@ -27,7 +27,9 @@ class ServerPod:
 
 
 def server_pods(source: str) -> list[ServerPod]:
-    """Return the servers of ``k8s://NAMESPACE/CLUSTER`` in kubectl's current context. Each ``via`` pins that context.
+    """Return the PostgreSQL pods of ``k8s://NAMESPACE/CLUSTER`` in kubectl's current context.
+
+    Each pod's ``via`` command names that context explicitly, so it still works if the current context changes.
 
     Raises ConfigError for a malformed URL, UnavailableError if kubectl fails, and ClusterError if pods are
     missing.

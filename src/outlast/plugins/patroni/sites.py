@@ -1,4 +1,7 @@
-"""Splits a lab into sites, each a Patroni cluster. There is one site unless a zone is a standby cluster."""
+"""Splits a lab's members into sites, where a site is one Patroni cluster with its own etcd.
+
+A lab has one site, or two if the ``standby_cluster`` setting makes one of its zones a Patroni standby cluster.
+"""
 
 from __future__ import annotations
 
@@ -21,12 +24,12 @@ class Site:
         return f"/service/{self.scope}/{name}"
 
     def as_upstream(self) -> dict[str, object]:
-        """Return the ``standby_cluster`` setting that makes another site follow this site's primary."""
+        """Return the ``standby_cluster`` setting that makes another Patroni cluster follow this cluster's primary."""
         return {"host": ",".join(node.address for node in self.nodes), "port": POSTGRES_PORT}
 
 
 def sites(spec: ClusterSpec) -> tuple[Site, ...]:
-    """Return the initially writable site, followed by the standby cluster if there is one."""
+    """Return the lab's Patroni clusters: first the initially writable one, then any standby cluster."""
     if spec.standby_cluster is None:
         return (Site(spec.name, spec.nodes, spec.dcs),)
     zone = spec.zones.get(spec.standby_cluster, ())
@@ -41,7 +44,7 @@ def sites(spec: ClusterSpec) -> tuple[Site, ...]:
 
 
 def site_of(spec: ClusterSpec, name: str) -> Site:
-    """Return the site of a node or etcd member."""
+    """Return the Patroni cluster (the main one or the standby cluster) that a node or etcd member belongs to."""
     return sites(spec)[name in spec.zones.get(spec.standby_cluster or "", ())]
 
 

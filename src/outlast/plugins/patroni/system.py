@@ -120,10 +120,10 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         return {("patroni", key): f"{value} s" for key, value in asdict(settings.timing(spec)).items()}
 
     def program_defaults(self) -> ProgramDefaults:
-        """Return the settings whose default in the real programs differs from the lab's.
+        """Return the settings for which a lab departs from Patroni's or PostgreSQL's default, with that default.
 
-        Patroni's default wal_keep_size is the same as the lab's. Unlike a lab, Patroni does not use pg_rewind
-        by default.
+        wal_keep_size is left out, because Patroni's default is the same as the lab's. use_pg_rewind is added,
+        because a lab turns it on and Patroni by default does not.
         """
         defaults = super().program_defaults()
         del defaults["postgresql", "parameters", "wal_keep_size"]
@@ -131,8 +131,9 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         return defaults
 
     def _loop_query(self, spec: ClusterSpec) -> str:
-        # This query returns when Patroni's last HA cycle began. Older releases answer health checks on the HA
-        # loop's connection, so it excludes those queries, which do not mark a cycle.
+        # The result of this query is the time at which Patroni's last HA cycle began. Older Patroni releases also
+        # run the queries for health checks on the HA loop's connection. Those do not mark a cycle, so the CASE
+        # excludes them.
         return (
             "SELECT max(CASE WHEN application_name = 'Patroni' AND query ~ 'pg_postmaster_start_time' "
             "THEN 'epoch' ELSE query_start END) "
@@ -171,7 +172,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         return super().may_be_synchronous(spec) or "synchronous_mode" in PATRONI.of(spec)
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
-        """Return the ports to publish, by name. Each value is the port on the member's own host."""
+        """Return the ports to forward from this machine into the lab, by name. Each is a port on a member's host."""
         return {
             **{member.name: etcd.CLIENT_PORT for member in spec.dcs},
             **{node.name: POSTGRES_PORT for node in spec.nodes},
@@ -203,7 +204,8 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         """Start Patroni on the other nodes, wait until the cluster is healthy, and apply the final timeouts."""
         spec = cluster.spec
         first, *standby_leaders = leaders = [spec.primary(), *(site.nodes[0] for site in sites(spec)[1:])]
-        # Patroni cannot adopt a running standby as a standby leader, so it clones the primary.
+        # Patroni cannot take over a running standby as the leader of a standby cluster. That node therefore starts
+        # without data, and Patroni clones the primary.
         for leader in standby_leaders:
             await self._start_leader(cluster, leader.name)
         others = [node.name for node in spec.nodes if node not in leaders]
@@ -229,8 +231,8 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
     async def _until_sync_recorded(self, cluster: PatroniCluster) -> None:
         """Wait briefly for Patroni to record a synchronous standby, which takes about two seconds.
 
-        This polls only etcd, and ignores a timeout. The health check that follows reports failures, but is
-        more expensive, because it logs in to every server on each poll.
+        This polls only etcd, and returns silently on a timeout. The caller then runs the full health check, which
+        does report failures. That check is more expensive, because it logs in to every server on each poll.
         """
         if cluster.spec.sync == "off" or len(cluster.site.nodes) == 1:
             return
@@ -264,10 +266,9 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
             await publish(lab, spec, self.ports(spec), node)
 
     async def _start_servers(self, cluster: PatroniCluster, servers: Mapping[str, PostgresServer]) -> None:
-        """Start every server from its copy of the seed data directory, and wait until the standbys stream."""
-        from patroni.dcs import (
-            slot_name_from_member_name,
-        )  # imported lazily: most commands do not need Patroni
+        """Start every server from its copy of the initial data directory, and wait until the standbys stream."""
+        # Imported here, because most commands do not need Patroni.
+        from patroni.dcs import slot_name_from_member_name
 
         spec = cluster.spec
         primary = spec.primary()
@@ -315,9 +316,10 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         )
 
     async def _keep_custom_parameters(self, cluster: PatroniCluster, node: str) -> None:
-        """Make Patroni write a standby's custom (dotted) parameters, which it drops if pg_settings lacks them.
+        """Make Patroni write a standby's custom parameters (those with a dot in the name) to postgresql.conf.
 
-        This needs a reload, after which Patroni pauses for a second, so it is skipped without such
+        When Patroni takes over a running standby, it drops the parameters that pg_settings does not list. A reload
+        restores them, but Patroni then pauses for a second, so the reload is skipped if there are no custom
         parameters.
         """
         spec = settings.as_run_on(cluster.spec, cluster.node(node))
@@ -340,10 +342,10 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         )
 
     async def _follows(self, cluster: PatroniCluster, node: str) -> str:
-        """Return "" once Patroni has adopted a running standby, and otherwise the reason to keep waiting.
+        """Return "" once Patroni has taken over the running standby, and otherwise the reason to keep waiting.
 
-        ``/replica`` is not used, because it is meant for load balancers and returns 503 for some tags by
-        design.
+        Patroni's ``/replica`` endpoint is not used. It is meant for load balancers, and deliberately returns 503
+        for nodes with certain tags.
         """
         answer = await cluster.manager(node)
         if answer is None:

@@ -36,7 +36,10 @@ REPLICATING: Final = "upgrade-replicates"
 
 
 class UpgradablePatroni(PatroniCluster):
-    """A single-site cluster that implements ``outlast.plugins.postgres.servers.upgradable.Upgradable``."""
+    """A Patroni cluster that can be upgraded. It is used unless the lab also has a standby cluster.
+
+    It implements ``outlast.plugins.postgres.servers.upgradable.Upgradable``.
+    """
 
     async def manager_version(self, node: str) -> str:
         """Return the version that a node's Patroni reports."""
@@ -50,7 +53,8 @@ class UpgradablePatroni(PatroniCluster):
         for node in (*standbys, primary):
             if node == primary and standbys:
                 await self.switchover(None)
-                # If Patroni is stopped while it starts PostgreSQL, it leaves PostgreSQL running.
+                # Wait before stopping the old primary. If Patroni is stopped while it is starting PostgreSQL, it
+                # leaves PostgreSQL running.
                 await wait_until_ready(self, MOVE_TIMEOUT_S)
             await self._stop(node)
             await self._start(node)
@@ -75,9 +79,8 @@ class UpgradablePatroni(PatroniCluster):
             await new.utility(
                 "pg_resetwal", "-l", f"{histories[-1].stem:0<24}", NEW_DATA, timeout_s=MOVE_TIMEOUT_S
             )
-            # Start the server once in single-user mode. pg_resetwal leaves wal_level=minimal in the control
-            # file until the next start, and Patroni would make that start in recovery, which needs a higher
-            # wal_level.
+            # Start the server once in single-user mode. pg_resetwal leaves wal_level=minimal in the control file
+            # until the next start. Patroni would start the server in recovery mode, which needs a higher wal_level.
             await new.utility("postgres", "--single", "-D", NEW_DATA, "postgres", timeout_s=MOVE_TIMEOUT_S)
 
     async def make_subscriber(self, primary: str, install: PostgresInstall) -> str:
@@ -140,8 +143,9 @@ class UpgradablePatroni(PatroniCluster):
     async def resume_upgrade(self, primary: str) -> None:
         """Start all nodes with the PostgreSQL version in the spec, after an upgrade. This is idempotent.
 
-        A pg_upgrade copy, or a server that runs outside Patroni, is adopted if it has that major version, and
-        the other nodes then clone it. Data of any other version is discarded.
+        An upgrade may have left a data directory made by pg_upgrade, or a server that runs outside Patroni. If that
+        data has the spec's major version, Patroni takes it over and the other nodes clone it. Data of any other
+        version is discarded.
         """
         major = str(postgres_of(self.spec).major)
         copy = self._file(primary, NEW_DATA)

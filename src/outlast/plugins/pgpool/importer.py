@@ -55,7 +55,10 @@ _DEFAULTS: Final = (
     *("health_check_max_retries", "failover_on_backend_error", "search_primary_node_timeout"),
     "statement_level_load_balance",
 )
-"""The settings for which a lab differs from Pgpool-II's defaults, so an import must set those defaults."""
+"""The settings whose default in a lab differs from Pgpool-II's own default.
+
+If the imported file omits one of them, the import sets it explicitly to Pgpool-II's default.
+"""
 _WATCHDOG_DEFAULTS: Final = ("wd_interval", "wd_heartbeat_keepalive", "wd_heartbeat_deadtime")
 _WATCHDOG_TIMING: Final = re.compile(
     r"wd_(interval|heartbeat_(keepalive|deadtime)|life_point|lifecheck_method|remove_shutdown_nodes|\w+_removal_timeout)"
@@ -152,7 +155,7 @@ class PgpoolImporter:
 
 
 def _note_missing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None:
-    """Record where the lab differs because it needs settings that the file lacks."""
+    """Record a difference from the lab for each setting that the user's file lacks but that the lab sets."""
     draft.logins.append(NeededLogin("replication", REPLICATION, None))
     if "listen_addresses" not in lines:
         draft.differ(
@@ -177,8 +180,8 @@ def _value(lines: Mapping[str, Assignment], name: str) -> str:
 def _check_mode(draft: Draft, lines: Mapping[str, Assignment]) -> None:
     """Check that the clustering mode is streaming replication.
 
-    Any other mode raises ConfigError. It only causes a warning if the mode is ``raw`` or ``--system`` was
-    given.
+    Any other mode raises ConfigError, with two exceptions: if the mode is ``raw`` or ``--system`` was given, a
+    warning is recorded instead.
     """
     if line := lines.get("backend_clustering_mode"):
         mode = line.value.lower()
@@ -273,7 +276,7 @@ def _flags(line: Assignment) -> str:
 
 
 def _take_watchdog(draft: Draft, lines: Mapping[str, Assignment]) -> bool:
-    """Add a Pgpool-II service for each further watchdog member. Return whether there are several members."""
+    """Add a Pgpool-II service for each watchdog member after the first. Return whether there are several members."""
     line = lines.get("use_watchdog")
     if line is None:
         return False

@@ -10,7 +10,10 @@ from outlast.systems.base import OutageModel
 
 KAFKA_PORT: Final = 9092
 PUBLISHED_PORT: Final = 9093
-"""The Kafka port for clients outside the lab. It advertises 127.0.0.1 and each member's published port."""
+"""The Kafka port for clients outside the lab.
+
+The listener on this port advertises each member as 127.0.0.1 with the port that is forwarded to that member.
+"""
 
 PEER_PORT: Final = 9192
 ADMIN_PORT: Final = 8092
@@ -35,7 +38,7 @@ def config(spec: ClusterSpec, node: NodeSpec, published: Mapping[str, int]) -> s
     """Return a node's configuration file.
 
     Args:
-        published: Each node's published port on the machine's loopback interface.
+        published: For each node, the port on this machine's loopback interface that is forwarded to it.
     """
     ids = node_ids(spec)
     lines = [

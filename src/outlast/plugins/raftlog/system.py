@@ -44,14 +44,14 @@ class RaftlogSystem(MemberSystem[RaftlogCluster]):
         return self.illegal(spec)
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
-        """Return the ports to publish, by name. Each value is the port on the member's own host."""
+        """Return the ports to forward from this machine into the lab, by name. Each is a port on a member's host."""
         return {
             **{node.name: settings.PUBLISHED_PORT for node in spec.nodes},
             **{f"{node.name}/admin": settings.ADMIN_PORT for node in spec.nodes},
         }
 
     async def configure(self, cluster: RaftlogCluster) -> None:
-        """Write each member's configuration, which includes the published ports of all members."""
+        """Write each member's configuration, which includes the port on this machine that forwards to each member."""
         lab, spec = cluster.lab, cluster.spec
         published = {node.name: lab.published[node.name].port for node in spec.nodes}
         for node in spec.nodes:

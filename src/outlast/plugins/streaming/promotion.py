@@ -1,7 +1,7 @@
 """Pure functions that decide which standby is safe to promote.
 
-This module imports only small modules, because Pgpool-II runs its failover command in a new process each
-time.
+This module imports only small modules, to keep its import fast. Pgpool-II's failover command uses it, and starts as
+a new process for each failover.
 """
 
 from __future__ import annotations
@@ -18,8 +18,8 @@ HELD_TIMELINE: Final = (
 )
 """An SQL expression for the newest timeline for which a server has WAL.
 
-It reads the names of the WAL files, because a standby that has lost its primary has no WAL receiver to query,
-and the standby's control file shows the previous timeline until the next restartpoint.
+It reads the names of the WAL files, because the other sources are unreliable. A standby that has lost its primary
+has no WAL receiver to query, and its control file shows the previous timeline until the next restartpoint.
 """
 
 

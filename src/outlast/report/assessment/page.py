@@ -16,9 +16,8 @@ from outlast.report.assessment.timeline import draw_timeline
 
 def html(assessment: Assessment) -> str:
     """Render an assessment as HTML."""
-    from outlast.report.html.page import (
-        render,
-    )  # imported late, because the other formats do not need Jinja and Arrow
+    # Imported here, because the other report formats do not need Jinja and Arrow.
+    from outlast.report.html.page import render
 
     outages_s = [failure.outage_s or 0 for failure in listed_failures(assessment)]
     return render(

@@ -1,4 +1,7 @@
-"""The lanes (horizontal tracks) of a chart: each node's role, faults and lost writes, and which node was the leader."""
+"""Builds the lanes (horizontal tracks) of a run's chart.
+
+They show each node's role, faults and lost writes, and which node was the leader.
+"""
 
 from __future__ import annotations
 

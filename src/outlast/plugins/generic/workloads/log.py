@@ -38,10 +38,10 @@ class LogWorkload(RoutedWorkload):
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_order", "outage")
 
     def pinned_params(self, params: Mapping[str, Any], clients: int) -> Mapping[str, Any]:
-        """Limit a pinned client to the partitions that the leader-following clients also write to.
+        """Limit a client that is pinned to one node to the partitions that the leader-following clients write to.
 
-        A partition that only a pinned client wrote to would look unavailable whenever another node is its
-        leader.
+        Otherwise a partition could have only a pinned client writing to it. That partition would look unavailable
+        whenever its leader is on another node.
         """
         return {**params, "partitions": min(params["partitions"], clients)}
 

@@ -1,1 +1,1 @@
-"""``outlast assess`` in Kubernetes: on a scratch copy of a manifest, or in place."""
+"""``outlast assess`` in Kubernetes: on a temporary cluster created from a manifest, or on the user's own cluster."""

@@ -1,4 +1,7 @@
-"""Reads the facts about a Kubernetes context that are needed to plan a scratch copy. Nothing is changed."""
+"""Reads what an assessment must know about a Kubernetes cluster before it creates a temporary database there.
+
+Nothing is changed.
+"""
 
 from __future__ import annotations
 
@@ -21,13 +24,13 @@ _DEFAULT_CLASS: Final = "storageclass.kubernetes.io/is-default-class"
 
 @dataclass(frozen=True, slots=True)
 class ContextFacts:
-    """Facts about the Kubernetes cluster in which a scratch copy will run.
+    """A description of the Kubernetes cluster in which an assessment will create its temporary database cluster.
 
     Attributes:
         version: The version of the CloudNativePG operator, or "" if it is unknown.
         provisioned: For each storage class, whether it creates new volumes. "" stands for the default class.
         workers: How many nodes are not part of the control plane.
-        leftovers: The scratch namespaces of other assessments.
+        leftovers: The temporary namespaces that other assessments have created.
     """
 
     context: str
@@ -38,7 +41,7 @@ class ContextFacts:
 
 
 async def read_context(context: str) -> ContextFacts:
-    """Read the facts about a context.
+    """Describe the Kubernetes cluster that a kubectl context points to.
 
     Raises UnavailableError if the Kubernetes cluster does not respond, or if CloudNativePG is not installed.
     """

@@ -1,4 +1,4 @@
-"""The Kubernetes code that is shared by assessments on a scratch copy and assessments in place."""
+"""The code shared by both kinds of Kubernetes assessment: on a temporary copy, and on the user's own cluster."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ A fault is kept for this long after the promotion, so that healing it does not s
 
 
 class KubernetesPlace(AttachedPlace, ABC):
-    """The base class of the places that test the Kubernetes failures on an attached cluster."""
+    """The base class for running an assessment's failure scenarios on a cluster that is attached through Kubernetes."""
 
     overhead_s = 15.0
 
@@ -47,7 +47,10 @@ class KubernetesPlace(AttachedPlace, ABC):
         return cluster
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
-        """Return the failures, marking those that cannot run here as excluded. An exclusion rules out a pass."""
+        """Return the failure scenarios, with those that cannot run here marked as excluded.
+
+        If any is excluded, the assessment's verdict cannot be ``pass``.
+        """
         return [
             ExcludedFailure(failure, reason, shortens_list=True)
             if (reason := self.obstacle(failure))
@@ -59,7 +62,11 @@ class KubernetesPlace(AttachedPlace, ABC):
         return list(self.failure_list(spec).untested())
 
     async def run(self, run: PlacedRun) -> RunEnd:
-        """Run a failure. A fault lasts until the failover ends, even beyond the RTO, or lost writes would not show."""
+        """Run one failure scenario.
+
+        If the scenario needs a failover, its fault is kept until the failover ends, even beyond the RTO. Healing it
+        earlier would hide any writes that the failover loses.
+        """
         if run.failure.needs_failover:
             run = replace(run, model_s=run.model_s + self.failure_list(run.spec).detection_s)
         return await super().run(run)
@@ -67,7 +74,8 @@ class KubernetesPlace(AttachedPlace, ABC):
     async def primary_for(self, run: PlacedRun) -> str:
         """Wait until the cluster is healthy, and return the primary.
 
-        If the run cuts off a Kubernetes node and the primary's node must be spared, switch over to another node first.
+        Some runs cut off the primary's Kubernetes node. If that node runs the control plane or is the operator's
+        only node, it must not be cut off, so this first switches over to a standby on another node.
         """
         primary = await self.settled_primary()
         if not any(step.fault in NODE_CUTS for step in run.drill.timeline):
@@ -99,14 +107,15 @@ class KubernetesPlace(AttachedPlace, ABC):
 
 
 def wide_faults(failure: FailureMode) -> list[str]:
-    """Return a failure's faults that reach beyond the namespace."""
+    """Return the names of a failure scenario's faults that affect more than the database's Kubernetes namespace."""
     return [step.fault for step in failure.drill.timeline if step.fault and step.fault in BEYOND_NAMESPACE]
 
 
 async def _spared_machines(cluster: KubernetesCluster) -> dict[str, str]:
     """Return the Kubernetes nodes that must not be cut off, each with the component that it runs.
 
-    These are the control plane's nodes and the operator's only node. Losing the operator is tested separately.
+    These are the control plane's nodes, and the operator's node if all of the operator's pods run on one node.
+    Losing the operator is tested separately.
     """
     nodes = await cluster.kubectl.items("nodes")
     spared = {node["metadata"]["name"]: "the control plane" for node in nodes if is_control_plane(node)}

@@ -1,1 +1,1 @@
-"""CloudNativePG as a system: its settings, the causes in its logs, and the remedies of an assessment."""
+"""Support for CloudNativePG: its settings, the failure causes that its logs reveal, and the fixes to recommend."""

@@ -1,4 +1,7 @@
-"""Defines the ``cloudnative`` section of an assessed cluster. Every command imports this module, so keep it small."""
+"""Defines the ``cloudnative`` section of a cluster spec, with what an assessment read from a CloudNativePG resource.
+
+Every command imports this module, so keep it small.
+"""
 
 from __future__ import annotations
 

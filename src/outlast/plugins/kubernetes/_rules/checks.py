@@ -1,4 +1,4 @@
-"""Helpers for the manifest rules: the decorator for checks, and the builder of examples."""
+"""Helpers for the review rules on Kubernetes manifests: a decorator for checks, and a builder of examples."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ from outlast.plugins._deployment.review.catalog import all_checks
 from outlast.plugins._deployment.review.rule import Problem, RuleExample
 
 USUAL_WORDS: Final = CloudNativeCluster.ADVICE
-"""The default template values, with which the manual shows each correction. They are CloudNativePG's advice."""
+"""The default values for the placeholders in a rule's correction, such as ``{spread}``.
+
+The manual shows the corrections with these values, which are the advice for CloudNativePG.
+"""
 MORE_INSTANCES: Final = {"more": "Run three instances"}
 
 
@@ -29,7 +32,7 @@ class ManifestCheck:
     find: Callable[[OperatedCluster], Iterable[Problem]]
 
     def __call__(self, deployment: Deployment) -> Iterator[Problem]:
-        """Yield the problems, and add the operator-specific advice to the template values of each."""
+        """Yield the check's problems, each with the operator's advice added as values for its message placeholders."""
         if cluster := deployment.operated:
             with suppress(UnknownValueError, WrongTypeError):  # the rules in reading.py report these
                 for problem in self.find(cluster):
@@ -39,7 +42,7 @@ class ManifestCheck:
 
 
 def more_instances(cluster: OperatedCluster) -> dict[str, str]:
-    """Return the template values for the advice on how to run three instances."""
+    """Return the text for the ``{more}`` placeholder in a rule's correction: how to get to three instances."""
     if limit := cluster.low_instance_limit:
         return {"more": f"Raise the operator's {limit.path[-1]}, so that it can run three instances"}
     return MORE_INSTANCES

@@ -38,7 +38,7 @@ _SOURCE: Final = (
 )
 @ManifestCheck
 def check_instances(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report a cluster with one instance. A cluster with no instances is shut down on purpose."""
+    """Report a cluster with one instance. One with zero instances is not reported, as it was shut down on purpose."""
     if cluster.instances.value == 1:
         yield Problem(cluster.instances.at, more_instances(cluster))
 
@@ -57,7 +57,10 @@ def check_instances(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_any_spread(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report instances that must share a node, or that no rule spreads. Zalando has no such rule by default."""
+    """Report instances that are pinned to one node, or that no scheduling rule keeps apart.
+
+    Zalando's operator sets no such rule by default.
+    """
     if not cluster.has_standbys:
         return
     spread = cluster.spread
@@ -125,7 +128,10 @@ def check_zones(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_budget(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report a disabled PodDisruptionBudget. A single instance is skipped, because a budget would block its drain."""
+    """Report a disabled PodDisruptionBudget.
+
+    A cluster with a single instance is not reported, because a budget would prevent its node from being drained.
+    """
     if cluster.has_standbys and (at := cluster.missing_budget) is not None:
         yield Problem(at)
 

@@ -21,7 +21,8 @@ Service = Mapping[str, Any]
 async def choose_service(kubectl: Kubectl, layout: Layout, pod: Pod, stated: str | None) -> tuple[str, int]:
     """Return the name and port of the primary's Service. The name is "" if there is no such Service.
 
-    Raises ConfigError if the Service that the user specified in ``stated`` cannot be used.
+    ``stated`` is the value of ``--service``: None to choose automatically, "" to use no Service, or NAME[:PORT].
+    Raises ConfigError if the Service that it names cannot be used.
     """
     if stated == "":
         return "", layout.port

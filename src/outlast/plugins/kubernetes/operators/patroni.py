@@ -1,4 +1,4 @@
-"""Recognises Patroni without an operator, and unrecognised pods that the user selected with ``--selector``.
+"""Recognises pods that run Patroni without an operator, and handles any other pods that ``--selector`` selects.
 
 Sources: Patroni documentation, "Using Patroni with Kubernetes" and "Environment Configuration Settings".
 """
@@ -47,7 +47,7 @@ _CHANGING: Final = re.compile(r"hash|revision|version|chart|pod-name|pod-index|r
 
 
 class SelectedPods(ClusterKind):
-    """Pods that ``--selector`` names and that nothing else recognises. They have no manager."""
+    """Pods that ``--selector`` selects and that match no known kind of cluster. They have no cluster manager."""
 
     title = "pods"
 
@@ -61,22 +61,26 @@ class SelectedPods(ClusterKind):
         return str(best["name"])
 
     async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
-        """Derive the layout from the pods' labels and environment variables."""
+        """Work out the pods' selector, role label, port and logins from their manifests and environment variables."""
         return _common_layout(
             group, container, await read_variables(kubectl, group.pods[0], container, _WANTED)
         )
 
 
 class PlainPatroni(SelectedPods):
-    """Patroni's pods, whichever labels and DCS it is configured with."""
+    """Pods that run Patroni, whichever labels and DCS Patroni is configured with."""
 
     title = "Patroni"
 
     def cluster_of(self, pod: Pod) -> str:
-        """Return the scope, or else the name of the StatefulSet."""
+        """Return Patroni's scope (cluster name), or else the name of the pod's owner, or else the pod's base name.
+
+        Return "" if the pod does not appear to run Patroni.
+        """
         container = pod.container(self.container_of(pod))
         kind, owner = owner_of(pod)
-        # A pooler or a client may share Patroni's labels, variables or image, but does not run in a StatefulSet.
+        # A pooler or a client may share Patroni's labels, variables or image. So a pod without Patroni's status
+        # annotation is rejected if a ReplicaSet owns it, or if it shows too few signs of Patroni.
         if not _status(pod) and (kind == "ReplicaSet" or _signs(pod, container)[0] < (1 if kind else 2)):
             return ""
         variables = stated_variables(pod, container)
@@ -88,7 +92,7 @@ class PlainPatroni(SelectedPods):
         )
 
     async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
-        """Derive the layout from Patroni's environment variables and annotations."""
+        """Work out the cluster's labels, ports, Services and settings from Patroni's variables and annotations."""
         pod = next((pod for pod in group.pods if _status(pod)), group.pods[0])
         variables = await read_variables(kubectl, pod, container, _WANTED)
         scope = variables.text("PATRONI_SCOPE", "SCOPE") or group.name

@@ -1,4 +1,4 @@
-"""Builds the examples of Patroni's rules."""
+"""Builds the bad and good example configurations that document and test each review rule for Patroni."""
 
 from __future__ import annotations
 

@@ -131,7 +131,7 @@ def _unmodelled(spec: ClusterSpec) -> Iterator[tuple[str, str]]:
 
 
 def usual_faults(spec: ClusterSpec) -> tuple[TimelineEntry, ...]:
-    """Return each modelled fault and action, with the parameters and targets that are worth trying."""
+    """Return a timeline entry for each variant of a simulated fault or action that is worth trying."""
     entries: list[dict[str, Any]] = [
         {"fault": name, "on": "primary"} for name in ("host_power_off", "host_frozen")
     ]

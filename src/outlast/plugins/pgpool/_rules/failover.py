@@ -21,7 +21,7 @@ def _has_other_manager(deployment: Deployment) -> bool:
 
 
 def promoting(deployment: Deployment) -> list[PgpoolInstance]:
-    """Return the instances that are in charge of promoting a standby."""
+    """Return the Pgpool-II instances that are in charge of promoting a standby."""
     if _has_other_manager(deployment):
         return []
     return [pgpool for pgpool in deployment.pgpools if pgpool.has_failover_command]
@@ -276,7 +276,8 @@ def check_flags(deployment: Deployment) -> Iterator[Problem]:
     """
     for pgpool in promoting(deployment):
         for flag in (backend["backend_flag"] for backend in pgpool.backends):
-            # Here the flags may be intended, and failover_command may be a leftover.
+            # This Pgpool-II appears to leave failover to a service that moves the primary's address, as Aurora
+            # does. The flags may then be intended, and failover_command may be a leftover.
             if pgpool.follows_endpoint:
                 yield Problem(flag, is_certain=False)
             elif re.search("disallow|always", flag.word):

@@ -1,4 +1,4 @@
-"""Resolves the relations in WAL records to table names, and uses the names to identify the program's commits."""
+"""Resolves the relations in WAL records to table names, to tell which commits the user's program made."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from outlast.timeout_scaling import scaled
 
 _TIMEOUT_S: Final = 5.0
 _DATABASES: Final = "SELECT oid::int8, datname FROM pg_database WHERE datallowconn AND NOT datistemplate"
-# TOAST tables and partitions are named after the table that the program knows.
+# This query reports a TOAST table or a partition under the name of its parent table, which is the name that the
+# user's program knows.
 _TABLES: Final = """
 SELECT pg_relation_filenode(c.oid)::int8, n.nspname, t.relname, c.relkind::text, c.relpersistence = 'u'
 FROM pg_class c
@@ -39,7 +40,7 @@ _MIGRATIONS: Final = re.compile(
 )
 """The tables in which migration tools keep their state.
 
-A table that only has a similar name counts as the program's own.
+A table whose name merely resembles one of these is treated as an ordinary table of the user's program.
 """
 _MESSAGES_NAME: Final = "logical messages"
 _PROBE_TABLE: Final = "outlast_connections"
@@ -67,7 +68,10 @@ class Author(Enum):
 
 
 class Written(NamedTuple):
-    """The author of a commit and the tables that it wrote. For ``changes``, see ``ProgramRecord.changes``."""
+    """The author of a commit and the tables that it wrote.
+
+    ``changes`` holds entries of the form "insert TABLE", "update TABLE" and "delete TABLE".
+    """
 
     author: Author
     tables: tuple[str, ...] = ()

@@ -1,4 +1,4 @@
-"""The base class of the workloads whose program is measured on the servers."""
+"""The base class of the workloads that run an external program and observe its commits on the PostgreSQL servers."""
 
 from __future__ import annotations
 
@@ -26,7 +26,8 @@ if TYPE_CHECKING:
 class ApplicationWorkload(ProgramWorkload):
     """A workload that runs a user's program. Implements ``outlast.workloads._programs.RunsProgram``.
 
-    Worker processes import this module, so the methods import the runner's code only when they are called.
+    Worker processes import this module too. Code that only Outlast's main process needs is therefore imported
+    inside the methods.
     """
 
     worker_module: ClassVar[str] = "outlast.plugins.postgres._application.worker"
@@ -88,9 +89,9 @@ class ApplicationWorkload(ProgramWorkload):
     async def _with_connection_probe(
         self, context: LoadContext, spec: WorkloadSpec, writers: Sequence[WorkerConfig]
     ) -> WorkerConfig:
-        """Add the connection probe, and in a lab move its table to a separate schema.
+        """Enable the probe that tests whether new connections work. In a lab, move its table to a separate schema.
 
-        Flyway and Prisma refuse to migrate a schema that is not empty.
+        The table is moved because migration tools such as Flyway and Prisma refuse a schema that is not empty.
         """
         from outlast.plugins.postgres.clients.sql_load import create_tables
         from outlast.systems.safety import ConfinesLoad
@@ -143,7 +144,7 @@ class ApplicationWorkload(ProgramWorkload):
         return ProgramSession(context, config, settings, tables)
 
     def checker_on_requests(self, terms: Terms, checker: Checker, add_up: bool) -> Checker:
-        """Apply a checker to the operations that the program reported, or else to its commits."""
+        """Wrap a checker so that it checks the operations that the program reported or, if it has none, its commits."""
         from outlast.checkers._programs.requests import OnProgram
 
         return OnProgram(checker, self.name)

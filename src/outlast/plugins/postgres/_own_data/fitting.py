@@ -35,10 +35,12 @@ class LabFitting:
 
     Attributes:
         database: The application's database, which replaces the database named in the file.
-        user: The application's role, which replaces every owner that the files do not create. A dump lacks its
-            owners' memberships and attributes, so their views and foreign keys might not work.
-        roles: The roles that the lab had before loading. They are protected, because the lab's programs depend on
-            them.
+        user: The application's role. It replaces every owner that the loaded SQL files do not create themselves. A
+            dump lacks the memberships and attributes of the roles that own its objects, so views and foreign keys
+            owned by those roles might not work.
+        roles: The roles that the lab had before loading. Statements that create, alter or drop them are skipped,
+            because the lab's programs depend on them. The exception is a change to the session defaults of
+            ``user``.
         created: The roles that the files have created.
         skipped: The line of the first skipped statement, for each kind of statement that was skipped.
     """

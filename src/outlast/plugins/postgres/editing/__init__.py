@@ -1,4 +1,5 @@
-"""Turns a change of a cluster's settings into a diff of the user's own files, or into steps.
+"""Turns a change of a cluster's settings into a diff of the user's own files, or into manual steps.
 
-A plugin lists a ``ConfigEditor`` under ``editors``. Nothing here writes to a file.
+To take part, a plugin registers a ``ConfigEditor`` in the ``editors`` field of its ``Plugin``. Nothing in this
+package writes to a file.
 """

@@ -13,7 +13,10 @@ _SUSPECT: Final = re.compile(
     r"|[A-Za-z0-9+/]{32}|^\W*value\b",
     re.IGNORECASE,
 )
-"""Matches a line that may hold a secret or introduce one. Diff context is optional, so this errs towards hiding."""
+"""Matches a line that may hold a secret, or that may be followed by one.
+
+The pattern is deliberately broad. It only hides context lines of a diff, which the reader can do without.
+"""
 _UNPRINTABLE: Final = re.compile("[\udc80-\udcff\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u2028\u2029]")
 _TAINT: Final = re.compile(r"\bkey\"?: *\"?node\.kubernetes\.io/[a-z-]+")
 """Matches the ``key`` of a toleration for one of Kubernetes's own taints, which must not be mistaken for a secret."""

@@ -37,7 +37,7 @@ class ArchiverPause(OnServers, ProcessSignal):
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Require WAL archiving. In a lab made from the user's own files, the check is deferred to ``prepare``.
 
-        Only the running server shows whether those files start an archiver.
+        In such a lab, only the running server shows whether it has an archiver.
         """
         if reason := super().unavailable_reason(cluster) or ProcessSignal.unavailable_reason(self, cluster):
             return reason

@@ -88,7 +88,7 @@ class WalReceiverBlock(SqlFault):
 
 
 class StatementCancelInSyncWait(WalReceiverBlock):
-    """Suspends the WAL receivers of all standbys, and cancels the target's commits that are waiting for them."""
+    """Suspends the WAL receivers of all healthy standbys, and cancels the target's commits that wait for them."""
 
     name = "statement_cancel_in_sync_wait"
     about = "cancel commits that are waiting for a synchronous standby, so that they succeed without being replicated"
@@ -200,7 +200,7 @@ class CommitReplyLost(StatementCancelInSyncWait):
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Suspend the WAL receivers until a client's commit is waiting, then terminate the waiting sessions.
 
-        The commits of Outlast's connection probe are ignored.
+        Commits that Outlast makes itself, to test whether new connections work, are ignored.
         """
         waiters = f"{_WAITERS} AND query NOT LIKE '%outlast_connections%'"
         await _signal(cluster, injection, signal.SIGSTOP)
@@ -210,7 +210,8 @@ class CommitReplyLost(StatementCancelInSyncWait):
                 async def no_commit(target: str = target) -> str:
                     return "" if await rows(cluster, target, waiters) else "no commit is waiting"
 
-                with contextlib.suppress(StalledError):  # ``effective`` reports it if no commit arrives.
+                # If no commit arrives in time, the ``effective`` method reports that the fault had no effect.
+                with contextlib.suppress(StalledError):
                     await wait_for(no_commit, unscaled(number(injection.params, "wait_s")), "a commit")
                     await asyncio.sleep(_GATHER_S)
                     await rows(cluster, target, f"SELECT pg_terminate_backend(pid) FROM ({waiters}) w")
@@ -245,7 +246,8 @@ def _logged_since(cluster: Cluster, injection: Injection, target: str, message: 
 
 async def _signal(cluster: Cluster, injection: Injection, number: signal.Signals) -> None:
     for target in _blocked(injection):
-        # The standby may have been removed from the lab, because it is not one of the fault's targets.
+        # The host may be missing. A suspended standby need not be one of the fault's targets, so it may have been
+        # removed from the lab while the fault was active.
         host = cluster.lab.hosts.get(target)
         if host is not None and host.is_on:
             await host.signal(number, pids=pids_of(injection, "receivers", target))

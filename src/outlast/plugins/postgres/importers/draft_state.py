@@ -1,4 +1,7 @@
-"""The state of an import draft, and the methods with which importers fill it. See ``draft.py`` for how to use them."""
+"""What ``outlast import`` has collected from the user's files so far (the draft of a cluster file).
+
+Importers fill the draft through the methods defined here. See ``draft.py`` for how to use them.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,10 @@ NODES_DEFAULT: Final = 3
 """The number of nodes when the files describe one or none."""
 
 DEFINITE: Final = 8
-"""The claim strength from which a manager counts as certain, because its own configuration or container was read."""
+"""The strength of evidence (see ``DraftState.claim``) at or above which the cluster manager counts as certain.
+
+Evidence is this strong if the manager's own configuration or container was read.
+"""
 
 SUBNET: Final = "172.28.0.0/24"
 """The subnet of a cluster whose files name no addresses."""
@@ -80,15 +86,19 @@ class DraftState:
         services: Each service's kind, by name.
         claims: The strength and location of the strongest evidence for each cluster manager.
         renamed: The lab's name for each node whose own name is not valid.
-        binds: The purpose of each HAProxy port, as the suffix of a published port's name.
+        binds: The purpose of each port that HAProxy binds, by port number. The purpose is in the form used as the
+            suffix in the names of the lab's forwarded ports.
         without_servers: The location of a file that should list servers but lists none. The import fails unless
             another file lists some.
-        disputed: For each key on which sources of equal precedence disagree, the value that was not taken.
+        disputed: For each key on which sources of equal precedence disagree, the value that was not imported, and
+            its location.
         selected: Whether a reader found the cluster that ``--cluster`` names.
         added_nodes: How many of the nodes are in no file.
-        supplied: The reasons for an unknown fact that no longer hold, because another file was read.
-        differences: The differences from the lab that are not derived from a note or a warning.
-        copies: For each kind of file that every node has, the settings in each copy.
+        supplied: The reasons passed to ``supply``. A call of ``unknown`` with one of these reasons no longer
+            counts, because the missing file has since been read.
+        differences: The differences between the user's files and the lab that were recorded directly, as opposed to
+            those derived from a note or a warning.
+        copies: For each kind of file of which every node has its own copy, the settings found in each copy.
         hba: Each complete set of pg_hba rules.
         logins: The connections that the cluster's own programs make.
         included: The real paths of the files that were read because another file names them.
@@ -130,22 +140,28 @@ class DraftState:
     _copy: FileCopy | None = None
 
     def read(self, fact: Fact, at: At) -> None:
-        """Record that a file states a fact."""
+        """Record that a file explicitly gives a key property of the cluster, such as its manager or its version."""
         self.evidence.setdefault(fact, []).append(FactEvidence(Basis.READ, at))
 
     def assume(self, fact: Fact, reason: str, at: At | None = None) -> None:
-        """Record that a fact is inferred. The reason is a short phrase, such as "the image's default"."""
+        """Record that a key property of the cluster, such as its version, is assumed instead of read from a file.
+
+        The reason is a short phrase, such as "the image's default".
+        """
         self.evidence.setdefault(fact, []).append(FactEvidence(Basis.ASSUMED, at, reason))
 
     def unknown(self, fact: Fact, reason: str, at: At | None = None) -> None:
-        """Record that a fact is set somewhere that the import cannot read.
+        """Record that a key property of the cluster, such as its version, is set where the import cannot read it.
 
         The reason is a phrase, such as "set inside the image".
         """
         self.evidence.setdefault(fact, []).append(FactEvidence(Basis.UNKNOWN, at, reason))
 
     def supply(self, reason: str) -> None:
-        """Cancel every earlier or later ``unknown`` with this reason, because the missing file has been read."""
+        """Record that a missing file has now been read. This cancels every call of ``unknown`` with this reason.
+
+        It applies to both earlier and later calls.
+        """
         self.supplied.add(reason)
 
     def warn(
@@ -176,7 +192,10 @@ class DraftState:
 
     @contextmanager
     def copy_of(self, kind: str, at: At) -> Iterator[None]:
-        """Record the settings that are imported in the ``with`` block as one node's copy of a ``kind`` of file."""
+        """Record the settings imported in the ``with`` block as belonging to one node's copy of a configuration file.
+
+        ``kind`` names the type of file, such as "pgpool", and groups the copies of the different nodes.
+        """
         outer, self._copy = self._copy, FileCopy(at)
         self.copies.setdefault(kind, []).append(self._copy)
         try:
@@ -185,7 +204,10 @@ class DraftState:
             self._copy = outer
 
     def expect_unique(self, at: At, what: str) -> None:
-        """Record a value that must be unique among members, such as "the node_id 1". A repeat becomes a difference."""
+        """Record a value that must be unique among members, such as "the node_id 1".
+
+        A repeat is recorded as a difference between the user's files and the lab.
+        """
         if self.claimed.setdefault(what, at) != at:
             self.differ(at, f"{what} is used twice", "nothing is shared in the lab")
 
@@ -197,7 +219,10 @@ class DraftState:
     def expect_login(
         self, purpose: str, database: str, user: str | None, origin: LoginOrigin = "peer"
     ) -> None:
-        """Record a connection of the manager. It is a difference if the user's pg_hba.conf rejects it."""
+        """Record a connection that the cluster manager needs to make.
+
+        If the user's pg_hba.conf rejects it, that is reported as a difference between the user's files and the lab.
+        """
         self.logins.append(NeededLogin(purpose, database, user, origin))
 
     def expect_data_in(self, at: At, directory: str) -> None:
@@ -279,7 +304,8 @@ class DraftState:
             value: The value to set.
             text: The note's text, instead of ``key: value``.
             why: The reason, if the value differs from the one in the file.
-            precedence: The strength of this source by the real program's rules.
+            precedence: The rank of this source, following the real program's rules. A value with a higher
+                precedence overrides one with a lower precedence.
             harmless: Whether the change that ``why`` explains is harmless.
         """
         self.expect_same(at, to, value)
@@ -295,7 +321,7 @@ class DraftState:
             self.disputed.pop(to, None)
         elif before != value:
             if precedence == held:
-                # check_settings() turns the dispute into an error or a warning.
+                # check_settings() later reports this conflict as an error or a warning.
                 self.disputed.setdefault(to, (value, at))
             self.leave_out(
                 at, f"{key} is already set to {shown(before)} by {first.file}:{first.line}", harmless=True
@@ -324,7 +350,7 @@ class DraftState:
     def claim(self, system: str, strength: int, at: At) -> None:
         """Record evidence that the cluster uses the manager ``system``.
 
-        The manager with the strongest claim is chosen.
+        Unless the user passes ``--system``, the manager with the highest ``strength`` is chosen.
         """
         if self.claims.get(system, (0, at))[0] < strength:
             self.claims[system] = (strength, at)
@@ -337,7 +363,7 @@ class DraftState:
 
     @property
     def replaced_system(self) -> str | None:
-        """The manager whose own configuration was read, if ``--system`` chose another."""
+        """The cluster manager whose own configuration was read, if ``--system`` chose another. Otherwise None."""
         definite = [name for name, (strength, _) in self.claims.items() if strength >= DEFINITE]
         return definite[0] if definite and self.system not in definite else None
 
@@ -346,7 +372,7 @@ class DraftState:
         return self._described(self._find(name, _place(host, port), port), name, host, port, at)
 
     def own_node(self, name: str, host: str, port: int | None, at: At) -> DraftNode:
-        """Return the node whose own file is being read, and add it if it is new.
+        """Return the node that a per-node configuration file describes, and add the node if it is new.
 
         Two such files describe the same node only if they agree on its name, host and port.
         """

@@ -1,4 +1,4 @@
-"""Applies the options of ``outlast import``, which override the files."""
+"""Applies the command-line options of ``outlast import``, which override the values in the imported files."""
 
 from __future__ import annotations
 
@@ -57,7 +57,10 @@ def _check_agrees(override: Override, stated: str | int | None) -> None:
 
 
 def setting_option(draft: Draft, path: Path) -> At | None:
-    """Return the last ``--set`` that sets a key, a mapping above it or a key below it."""
+    """Return the location of the last ``--set`` option that affects the key ``path``, or None if there is none.
+
+    An option affects the key if it sets the key itself, a mapping that contains it, or a key nested in it.
+    """
     for override in map(parse_override, reversed(draft.options.settings)):
         shared = min(len(path), len(override.path))
         if override.path[:shared] == path[:shared]:
@@ -66,9 +69,10 @@ def setting_option(draft: Draft, path: Path) -> At | None:
 
 
 def withdraw_overridden(draft: Draft) -> None:
-    """Remove the imported values of the keys that ``--set`` overrides, which also resolves any conflict about them.
+    """Remove the imported value of each key that ``--set`` overrides, and any conflict between files about that key.
 
-    The overrides are applied later, to the finished document, so that an invalid one fails instead of being dropped.
+    The overrides themselves are applied later, to the finished cluster file. That way, an invalid override causes
+    an error instead of being dropped.
     """
     for override in map(parse_override, draft.options.settings):
         at, paths = At(override.place.file, None, ""), list[Path]([override.path])

@@ -1,4 +1,4 @@
-"""Answers an import's questions about the programs on this machine."""
+"""Tells ``outlast import`` which PostgreSQL versions are installed here, and which settings the programs reject."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from outlast.plugins.postgres.servers.parameter_check import has_libraries, refu
 
 
 class ThisMachine:
-    """Validates a ``Draft``'s settings with the installed programs. A missing program rejects nothing."""
+    """Validates imported settings with the programs on this machine. If a program is missing, its settings all pass."""
 
     def major(self, wanted: int | None) -> int | None:
         """Return the installed major version that matches ``wanted`` (None means any), or None if none does."""
@@ -31,7 +31,11 @@ class ThisMachine:
         return major if most else None
 
     def lacking(self, major: int | None, libraries: tuple[str, ...]) -> tuple[str, ...]:
-        """Return the libraries that a version lacks. If it is not installed, judge by the build to be fetched."""
+        """Return those of ``libraries`` that a PostgreSQL version lacks.
+
+        If that version is not installed, Outlast would download it, and the download is assumed to have the contrib
+        libraries.
+        """
         install = _found(major, libraries)
         here = tuple(name for name in libraries if install is None or not has_libraries(install, [name]))
         if major is None or _found(major) is not None:

@@ -13,9 +13,9 @@ from outlast.systems.base import OutageModel, RouteView
 
 
 class LibpqRoute:
-    """The route without a proxy: a multi-host connection string with ``target_session_attrs``.
+    """Connects clients without a proxy, through a multi-host connection string with ``target_session_attrs``.
 
-    The string lists the nodes in ``prefer_zone`` first.
+    The nodes that are in the cluster's ``prefer_zone`` come first in the string.
     """
 
     kind = "libpq"
@@ -23,16 +23,17 @@ class LibpqRoute:
     prepared = True
 
     def delay(self, spec: ClusterSpec) -> OutageModel | None:
-        """Return how long the cluster's endpoint stays stale after a failover, or None if there is no endpoint.
+        """Return how long the cluster's endpoint keeps pointing to the old primary after a failover.
 
-        The endpoint is a single name for the primary, as on a managed database.
+        The endpoint is a single host name for the primary, as on a managed database. Return None if the cluster has
+        none.
         """
         if (endpoint := endpoint_of(spec)) is None:
             return None
         return OutageModel(endpoint.stale_s, f"{endpoint.stale_s:g} s for the endpoint's stale name")
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
-        """Return the route to each role. These routes exist for every PostgreSQL cluster."""
+        """Return the connection details for each role that a client can ask for. Every PostgreSQL cluster has them."""
         preferred = preferred_nodes(spec)
         nodes = sorted(spec.nodes, key=lambda node: node not in preferred)
         hosts = [(node.address, POSTGRES_PORT) for node in nodes]

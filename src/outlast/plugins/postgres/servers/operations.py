@@ -77,7 +77,7 @@ class OperableServers(ServerGroup, ABC):
         return host
 
     async def join_host(self, node: NodeSpec) -> None:
-        """Create a node's host, power it on and publish its port. It is safe to repeat this call."""
+        """Create a node's host, power it on, and forward a port on this machine to its server. This is idempotent."""
         host = await self.make_host(node)
         if not host.is_on:
             await host.power_on()

@@ -46,7 +46,7 @@ async def _look(connection: views.Connection) -> Look:
 
 
 class ServerGroup(FeaturedServers):
-    """The nodes of a lab that run PostgreSQL, reached through their published ports."""
+    """The nodes of a lab that run PostgreSQL. They are reached through ports forwarded from this machine."""
 
     _prepares_probes = True
     _may_switch_wal = True
@@ -65,7 +65,7 @@ class ServerGroup(FeaturedServers):
         raise ClusterError(f"{name} is not a node of {self.spec.name}")
 
     def waits(self, processes: Sequence[ProcessInfo]) -> Mapping[tuple[int, str], str]:
-        """Return what a host's processes wait for; see ``ShowsWaits``."""
+        """Return a description of what each waiting process waits for, keyed by its pid and its process title."""
         return process_watch.waits(processes)
 
     def address(self, name: str) -> str:
@@ -88,7 +88,7 @@ class ServerGroup(FeaturedServers):
         user: str = SUPERUSER,
         timeout_s: float = LOOK_TIMEOUT_S,
     ) -> views.Connection:
-        """Connect directly to a node, bypassing routes and network faults. Raises psycopg.Error."""
+        """Connect directly to a node, bypassing any proxy and any network fault. Raises psycopg.Error."""
         port = self.published(node)
         if port is None:
             raise HostError(f"{node} has no published port")
@@ -148,7 +148,10 @@ class ServerGroup(FeaturedServers):
         return [process_info.pid for process_info in alive if process_info.name == process]
 
     async def end_processes(self, node: str, manager: str, names: Sequence[str], timeout_s: float) -> None:
-        """Send SIGTERM to the manager, and kill the named processes after the timeout. Raises ClusterError."""
+        """Send SIGTERM to the cluster manager's process, and wait for the processes in ``names`` to exit.
+
+        Those that still run after the timeout are killed. Raises ClusterError if they do not exit even then.
+        """
         host = self.lab.hosts[node]
         if managers := await self.process_ids(node, manager):
             await host.signal(signal.SIGTERM, pids=managers)

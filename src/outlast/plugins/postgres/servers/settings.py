@@ -36,7 +36,7 @@ def server_parameters(spec: ClusterSpec) -> dict[str, str]:
         "unix_socket_directories": SOCKET_DIR,
         "log_line_prefix": "%m [%p] ",
         "log_checkpoints": "off",
-        # A standby whose slot does not exist on the primary yet retries after this interval instead of 5 s.
+        # A standby whose slot does not exist on the primary yet retries after this interval. The default is 5 s.
         "wal_retrieve_retry_interval": "500ms",
         "fsync": "on" if spec.fsync else "off",
         **tls_parameters(spec),

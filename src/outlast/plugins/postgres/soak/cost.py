@@ -1,4 +1,4 @@
-"""Measures the CPU time and memory that a soak's writer, its readers and Outlast itself use.
+"""Measures the CPU time and memory used in a soak (a long-running test) by its writer, its readers and Outlast.
 
 A sample is taken before each validation and at the end, so that the report shows whether memory use grows.
 """

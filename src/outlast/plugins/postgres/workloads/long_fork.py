@@ -60,7 +60,7 @@ class LongForkWorkload(SqlWorkload):
     read_function: ClassVar[str] = "txn"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """In each slice, yield one write if this process is a writer, and then reads of all of the slice's keys."""
+        """In each time slice, yield one write if this process is a writer, and then reads of all the slice's keys."""
         writers, slice_ns = options.params["writers"], options.params["slice_ms"] * _NS_PER_MS
         written = -1
         while True:

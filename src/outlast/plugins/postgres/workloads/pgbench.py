@@ -109,7 +109,7 @@ class PgbenchWorkload(ApplicationWorkload):
             )
 
     async def set_up(self, context: LoadContext) -> None:
-        """Do nothing. ``configs`` creates pgbench's tables instead, because only it knows whether they are needed."""
+        """Do nothing. The ``configs`` method creates pgbench's tables, because only it can tell if they are needed."""
 
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
@@ -128,7 +128,8 @@ class PgbenchWorkload(ApplicationWorkload):
         argv = [*config.argv, *(("-R", f"{spec.rate_per_s:f}") if spec.rate_per_s else ())]
         for number, (name, text, weight) in enumerate(scripts):
             argv += ["-f", f"{await context.host.put(f'pgbench/{number}/{name}', text)}@{weight}"]
-        # Pass these options as an argument, because libpq has no environment variables for them.
+        # Pass tcp_user_timeout and the keepalive options as an argument, because libpq has no environment variables
+        # for them.
         if timeout := re.search(r"\btcp_user_timeout=[1-9]\d*", config.dsn):
             argv.append(f"{timeout[0]} {_KEEPALIVES}")
             config = replace(config, dsn=f"{config.dsn} {_KEEPALIVES}")

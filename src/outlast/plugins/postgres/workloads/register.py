@@ -50,7 +50,7 @@ class RegisterWorkload(SqlWorkload):
     read_function: ClassVar[str] = "read"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield reads, writes and compare-and-set operations with equal probability."""
+        """Yield reads, writes and compare-and-sets with equal probability, or only reads for a read-only client."""
         keys, period_ns = options.params["keys"], options.params["key_ms"] * _NS_PER_MS
         while True:
             key = max(0, now_ns() - options.epoch_ns) // period_ns + rng.randrange(keys)

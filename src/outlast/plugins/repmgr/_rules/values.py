@@ -27,7 +27,11 @@ def _since_release_4(deployment: Deployment) -> Iterator[tuple[HostService, Repm
 
 
 def _lacks(node: RepmgrNode, key: str) -> bool:
-    """Return whether repmgr treats a setting as missing. An empty string is missing, but an empty integer means 0."""
+    """Return whether repmgr treats a setting as missing.
+
+    A text setting with an empty value counts as missing. An integer setting with an empty value does not, because
+    repmgr reads it as 0.
+    """
     return not node[key] if key in LEAST else not node[key].text
 
 
@@ -81,8 +85,8 @@ def check_required_keys(deployment: Deployment) -> Iterator[Problem]:
 def check_values(deployment: Deployment) -> Iterator[Problem]:
     """Report values that repmgr rejects. It rejects an invalid line even if a later line overrides the setting.
 
-    A value of 0 is uncertain unless the release is known to be 5 or later, because repmgr 4 accepted 0 for
-    more settings.
+    The problem is marked as uncertain for a value of 0, except in ``node_id`` or if repmgr is known to be release 5
+    or later. The reason is that repmgr 4 accepted 0 for more settings.
     """
     for service, node in _since_release_4(deployment):
         for at in literal_assignments(service.host, "repmgr", service.config):

@@ -26,7 +26,8 @@ class Sandbox:
 
     Attributes:
         modules: The modules by name. A stub that is added before the first import replaces the real module.
-        overrides: Stubs that only one importing module sees, by that module's name.
+        overrides: Stubs that replace a module for one importer only. The outer key is the name of the importing
+            module, and the inner key is the name of the replaced module.
     """
 
     def __init__(self, package: Path, open_file: Callable[..., object]) -> None:

@@ -14,15 +14,16 @@ from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
 from outlast.plugins.patroni.simulation.model.scheduler import Scheduler, Signal, Task
 
 _BLOCK_UNDER_LOCKS: Final = ("patroni.async_executor", "patroni.ha", "patroni.postgresql.rewind")
-"""The modules that need a ``VirtualLock``.
+"""The Patroni modules whose locks must be ``VirtualLock`` objects, which make other simulated threads wait.
 
-In other modules, a task switch while a lock is held does no harm, so they get the much faster native RLock.
+In other modules, switching to another simulated thread while a lock is held does no harm. Those modules get the
+much faster native RLock.
 """
 _THREAD_START_S: Final = 0.0005
 
 
 class VirtualLock:
-    """A reentrant lock between tasks."""
+    """A reentrant lock for the scheduler's tasks, which stand in for Patroni's threads."""
 
     def __init__(self, clock: Scheduler) -> None:
         self._clock = clock
@@ -90,7 +91,7 @@ class VirtualCondition(VirtualEvent):
 
 
 class VirtualFuture:
-    """A future whose function runs in a new task of the caller's process."""
+    """A future whose function runs in a new simulated thread of the caller's simulated process."""
 
     def __init__(self, clock: Scheduler, call: Callable[..., object], *args: object) -> None:
         self._done = VirtualEvent(clock)
@@ -147,7 +148,7 @@ def _threading(clock: Scheduler, lock: Callable[[], object]) -> ModuleType:
 
 
 def install(sandbox: Sandbox, clock: Scheduler) -> None:
-    """Give Patroni the scheduler's time, randomness and tasks."""
+    """Replace the time, random and threading modules of the simulated Patroni with versions driven by ``clock``."""
 
     def map_in_parallel(call: Callable[[Any], object], items: Iterable[object]) -> list[object]:
         futures = [VirtualFuture(clock, call, item) for item in items]

@@ -1,4 +1,4 @@
-"""The state of one run: the hosts, etcd, the servers and the clients."""
+"""The state of one simulated run: the hosts, etcd, the servers and the clients."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ _POSITIONS: Final = re.compile(r'(?:_location|_lsn)":\d+')
 
 
 class World(Surroundings):
-    """All parts of the model.
+    """Holds and connects all parts of the simulated cluster.
 
     Attributes:
-        changed_at: The time of the last refresh, or of the last change to an etcd key other than in a WAL
-            position.
-        membership_changed_at: The time of the last change to a key that standbys act on. This excludes /sync
-            and the details in other standbys' member keys.
+        changed_at: The virtual time of the last ``refresh`` call or the last change to an etcd key. Changes to the
+            status key, and changes that only update a WAL position, do not count.
+        membership_changed_at: The virtual time of the last change to an etcd key that standbys act on. Changes to
+            the /sync key do not count. Neither do updates to a standby's member key that keep its etcd lease.
         faults: The number of active faults.
         leaders: The holders of the leader key, in order.
     """
@@ -62,7 +62,7 @@ class World(Surroundings):
             self.replication.propagate()
 
     def refresh(self) -> None:
-        """Propagate a change to all parts of the model."""
+        """Bring all parts of the simulated cluster up to date after one of them has changed."""
         self.advance()
         now = self.changed_at = self.clock.now
         self.etcd.refresh()
@@ -86,7 +86,10 @@ class World(Surroundings):
         return None if stored is None else str(stored["value"])
 
     def primary(self) -> VirtualServer | None:
-        """Return the primary that a real drill would pick: the leader, or else the one on the newest timeline."""
+        """Return the primary that a real drill would pick among the reachable primaries, or None if there is none.
+
+        That is the holder of the leader key, or else the primary on the newest timeline.
+        """
         primaries = [
             server
             for name, server in self.servers.items()

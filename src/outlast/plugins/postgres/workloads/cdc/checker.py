@@ -53,8 +53,8 @@ class ChangeStream:
     def check(self, history: History, deadline: int) -> Finding:
         """Count the anomalies, and report the first row of each type and cause as evidence. O(n log n).
 
-        Rows that the database itself lost are left to ``lost_writes``. The verdict is UNKNOWN if the consumer
-        did not catch up and every missing row could still have arrived.
+        Rows that the database itself lost are reported by the ``lost_writes`` check instead. The verdict is UNKNOWN
+        if the consumer did not catch up and every missing row could still have arrived.
         """
         if not acks_of(history, CDC).any():
             return nothing_acknowledged(self.name, 0)
@@ -169,7 +169,10 @@ class _Received:
             yield _WrongRow("missed", value, *cause)
 
     def _skipped(self, value: int, sessions: int) -> tuple[str, str]:
-        """Return the cause, and its explanation, for a row that one of the first ``sessions`` sessions skipped."""
+        """Return the cause and an explanation for a row that the stream skipped.
+
+        ``sessions`` is the number of streaming sessions to examine, counted from the first.
+        """
         op = self.op_of[value]
         lsn, timeline = int(self._ops.lsn[op]), int(self._ops.timeline[op])
         for before, session in zip(self.sessions, self.sessions[1:sessions], strict=False):

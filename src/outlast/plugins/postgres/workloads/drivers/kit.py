@@ -1,4 +1,7 @@
-"""The drivers in the kit, and their setups. A setup is a driver with one set of settings, such as ``pgx-hardened``."""
+"""The PostgreSQL client drivers for which Outlast ships a test program, and the setups in which they are tested.
+
+A setup is a driver with one set of settings, such as ``pgx-hardened``.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ class Driver:
         sources: The program's files in ``PROGRAMS``, with the main file first.
         libraries: The jars, Go import paths, npm packages or Python distributions that the program needs.
         install: The command that installs the program's dependencies.
-        settings: The names of the sets of settings that the program supports.
+        settings: The names of the driver configurations that the program supports, such as "documented".
     """
 
     name: str
@@ -35,7 +38,7 @@ class Driver:
     settings: tuple[str, ...] = ("documented", HARDENED)
 
     def snippets(self) -> dict[str, str]:
-        """Return the source code of each set of settings, taken from between the program's begin and end markers."""
+        """Return the source code of each driver configuration, by name. Marker comments in the program delimit it."""
         source = (PROGRAMS / self.sources[0]).read_text(encoding="utf-8")
         marked = dict(
             re.findall(r"(?://|#) begin (\w+) settings\n(.*?)\s*(?://|#) end of settings", source, re.S)
@@ -85,4 +88,4 @@ KIT: Final = (
 SETUPS: Final[Mapping[str, tuple[Driver, str]]] = {
     f"{driver.name}-{settings}": (driver, settings) for driver in KIT for settings in driver.settings
 }
-"""The driver and the name of the settings for each setup."""
+"""Maps a name such as ``pgx-hardened`` to its driver and the name of the driver's configuration."""
