@@ -5,7 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
+from outlast.cli.tools import _collect
 from outlast.errors import ConfigError, HostError
 from outlast.hosts.attached.transport import MachineAccess
 from outlast.plugins._stack.collect.output import collect_hosts
@@ -196,3 +198,12 @@ async def test_a_host_with_a_prefix_of_32_leaves_the_lab_room(tmp_path: Path) ->
     (tmp_path / "db1/usr/local/bin/ip").write_text("#!/bin/sh\necho '2: ens4 inet 192.0.2.1/32'\n")
     await collect_hosts([access], out)
     assert [str(one) for one in read_directory(str(out)).hosts[0].addresses] == ["192.0.2.1/24"]
+
+
+def test_the_command_ends_with_how_to_assess_the_directory(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(_collect, "MachineAccess", lambda *_, **__: host(tmp_path, 1))
+    result = CliRunner().invoke(_collect.collect, ["db1", "--out", "my copy"], catch_exceptions=False)
+    assert result.stdout.splitlines()[-1] == "test it with: outlast assess 'my copy'"

@@ -74,7 +74,7 @@ async def collect(
         say(f"{problem.severity}: {problem.text('summary')}")
     say(f"wrote {out}; recognised passwords were replaced, but read the files before you share them")
     say(f"review it with: outlast assess {shlex.quote(str(out))} --review-only")
-    say(f"test it with: outlast drill primary-power-off --system {shlex.quote(str(out))}")
+    say(f"test it with: outlast assess {shlex.quote(str(out))}")
 
 
 COMMANDS: Final = (collect,)
