@@ -89,6 +89,7 @@ nav:
       - reference/your-files.md
       - reference/collect.md
       - reference/attached-clusters.md
+      - reference/monitoring.md
       - reference/json.md
       - reference/consistency-models.md
       - reference/isolation-levels.md

@@ -44,6 +44,8 @@ NOT_RUN = {
     "outlast drill primary-power-off --setup": "it needs the reader's project; tests/drills tests --setup",
     "outlast assess managed --rto": "it needs the reader's project; tests/drills/test_assess_program.py tests it",
     "outlast collect": "it needs hosts to read; tests/e2e/test_collect.py tests it",
+    "outlast assess prod --rto": "it needs a collected directory; tests/real/test_fix.py tests it",
+    "outlast attach ssh://": "it needs hosts to read; tests/real/test_attach.py tests it",
     "outlast assess --compose": "it needs the reader's project; tests/e2e/test_scratch_killed.py runs it",
     "outlast assess cluster.yaml --kubernetes": "it needs an operator; tests/kubernetes runs it with one",
     "outlast assess orders --in-place": "it needs an operator; tests/kubernetes runs it with one",
