@@ -119,11 +119,18 @@ def test_no_module_imports_a_private_name_from_another(modules: list[Module]) ->
     assert found == []
 
 
+def code_lines(function: ast.FunctionDef | ast.AsyncFunctionDef) -> int:
+    """Return a function's length without its docstring, which may take the room that it needs."""
+    lines = function.end_lineno - function.lineno + 1
+    if ast.get_docstring(function):
+        docstring = function.body[0]
+        lines -= docstring.end_lineno - docstring.lineno + 1
+    return lines
+
+
 def test_no_function_exceeds_the_length_limit(modules: list[Module]) -> None:
     lengths = {
-        f"{module.name}.{node.name}": (node.end_lineno or node.lineno) - node.lineno + 1
-        for module in modules
-        for node in functions(module)
+        f"{module.name}.{node.name}": code_lines(node) for module in modules for node in functions(module)
     }
     assert {name: lines for name, lines in lengths.items() if lines > FUNCTION_LINES_MAX} == {}
 
