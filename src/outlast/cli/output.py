@@ -108,6 +108,19 @@ def say(text: str) -> None:
     sys.stdout.write(f"{literal(text)}\n")
 
 
+def _discard_output_to_closed_terminal() -> None:
+    """Send stdout and stderr to /dev/null if their terminal has closed.
+
+    Writing to a closed terminal raises OSError, so a progress message would otherwise abort the clean-up.
+    """
+    for descriptor in (1, 2):
+        try:
+            os.write(descriptor, b"")
+        except OSError:
+            with Path(os.devnull).open("w") as null:
+                os.dup2(null.fileno(), descriptor)
+
+
 def run_async(work: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine to completion. SIGTERM, SIGHUP and Ctrl-C cancel it, and wait for it to clean up."""
     import asyncio  # Imported here, because --help and --version would otherwise take a third longer.
@@ -120,6 +133,7 @@ def run_async(work: Coroutine[Any, Any, T]) -> T:
 
         def stop() -> None:
             nonlocal stopped
+            _discard_output_to_closed_terminal()
             if not stopped:  # a second signal must not interrupt the clean-up
                 stopped = True
                 task.cancel()
