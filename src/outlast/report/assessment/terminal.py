@@ -58,7 +58,8 @@ def print_assessment(console: Console, assessment: Assessment, *, verbose: bool 
         _finding(out, entry, verbose, is_programs=bool(assessment.program))
     _limits(out, assessment, verbose)
     out.line()
-    out.prose(simulation_note(assessment))
+    if not assessment.program:
+        out.prose(simulation_note(assessment))
     if verbose and assessment.replay:
         out.line(("Repeat: ", "dim"), (assessment.replay, ""))
     if assessment.store:
