@@ -94,7 +94,7 @@ async def add_node(
     priority: int | None = None,
     neighbours: Sequence[ClusterSpec] = (),
 ) -> NodeView:
-    """Add a node, and return its status once it is streaming. A failure leaves nothing behind.
+    """Add a node, and return its status once it is streaming. After a failure, try to remove the node again.
 
     The default name comes from ``next_name``. The node must not take a name, address or port of the
     ``neighbours``, which are the other clusters in the same file.
@@ -204,7 +204,8 @@ async def remove_node(cluster: Cluster, name: str, progress: Progress) -> None:
         progress(f"removing {name}")
         await cluster.remove_node(name)
         keep_spec(cluster)
-        # Reapply the network conditions between zones, or a new host with this address would inherit the old ones.
+        # Reapply the network conditions between zones. Otherwise a new host that reuses the removed node's address
+        # would inherit that node's conditions.
         await apply_links(cluster)
         await refresh_services(cluster)
 

@@ -1,8 +1,9 @@
-"""Decides linearizability without a search for grow-only sets whose reads return all elements.
+"""Decides, without a search, whether a grow-only set is linearizable. Each read must return the whole set.
 
-The sets that were read must form a chain under inclusion. This assigns each operation to a stage. An element
-is added in the stage before the first read that saw it, or in the last stage if no read saw it. The set is
-linearizable if no operation of a later stage completed before an operation of an earlier stage began.
+The sets that were read must form a chain under inclusion. The chain orders the operations into stages. The reads
+that returned the same set form one stage. An add belongs to the stage just before the first read that saw its
+element, or to the last stage if no read saw the element. The set is linearizable if no operation of a later stage
+completed before an operation of an earlier stage began.
 
 An element that was added several times takes effect with its first add. The other adds change nothing and
 come after it. A crashed add whose element no read saw can be ignored. The cost is O(n log n), plus the total

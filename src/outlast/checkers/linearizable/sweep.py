@@ -2,9 +2,9 @@
 
 The algorithm sweeps over the events and defers each write until it completes, or until a read that needs it
 completes. The write then takes effect either *now* or *hidden*. A hidden write is placed just before the latest
-write, so that the register keeps its value, which is possible only if the hidden write was already pending at
-that time. This is the only choice that the sweep makes, and it backtracks if a choice was wrong. Sets of pending
-operations are bit masks that numpy computes in advance.
+write, so the register keeps its value. A write can be hidden only if it was already pending when the latest write
+took effect. The choice between now and hidden is the only one that the sweep makes. The sweep backtracks if a choice
+was wrong. Sets of pending operations are bit masks that numpy computes in advance.
 
 Reaching the end proves linearizability. Giving up proves nothing, and the register must then be checked by the full
 linearizability search. The cost is O(n log n), and about 1 µs per operation unless many choices are wrong.
@@ -99,7 +99,7 @@ def _run(columns: list[Sequence[int]], held: int) -> bool:
     Args:
         columns: The arrays with one element per event, unpacked below. Three of them hold bit masks of the
             operations that are pending after the event. ``readers`` has the reads with the event's value,
-            ``writers`` has the writes with that value, and ``all_open`` has all of them.
+            ``writers`` has the writes with that value, and ``all_open`` has every pending operation.
         held: The register's initial value, in the same integer encoding as the operations' values.
     """
     kinds, bits, values, readers, writers, all_open, read_next = columns

@@ -187,7 +187,7 @@ class _Queue:
             ]
         begins = [begin for begin, _, _ in views]
         # For each suffix of ``views`` (the operations that saw the queue empty), find the operation that ended
-        # first. If any operation in the suffix ended before an element was dequeued, then that one did.
+        # first. That operation alone shows whether any view in the suffix ended before an element's dequeue began.
         witness: list[_View] = []
         for view in reversed(views):
             witness.append(view if not witness or view[1] < witness[-1][1] else witness[-1])

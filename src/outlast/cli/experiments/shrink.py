@@ -202,9 +202,9 @@ async def _finish(shrinker: Shrinker, case: Reproducer, options: ShrinkOptions) 
 
     The reduction is undone if it makes the failure too rare.
 
-    It is skipped with ``--faults-only``, and if a failed check depends on timing, as limits on durations, throughput
-    and error counts do. Such a limit was set for the original workload and cluster. A smaller workload or cluster
-    could violate it for a reason that has nothing to do with the original failure.
+    The reduction is skipped with ``--faults-only``. It is also skipped if a failed check depends on timing, such as a
+    limit on a duration, on throughput or on errors. That limit was set for the original workload and cluster. A
+    smaller workload or cluster could violate the limit for a reason unrelated to the original failure.
     """
     as_it_is = options.faults_only or any(map(is_by_time, shrinker.blamed))
     smaller = case if as_it_is else await shrinker.reduce(case)

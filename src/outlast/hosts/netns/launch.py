@@ -36,8 +36,8 @@ def main(folder: Path) -> int:
 def _launch_and_reap(folder: Path) -> NoReturn:
     """Launch the lab, and stay alive as the parent of the lab's init process.
 
-    To wait, this process executes ``tail --pid``, which exits when the init does. It ignores SIGCHLD, so the init
-    leaves no zombie, and the lab's namespaces disappear as soon as the init exits. Without this parent, the
+    To wait, this process executes ``tail --pid``, which exits when the init does. SIGCHLD stays ignored, so the
+    init leaves no zombie, and the lab's namespaces disappear as soon as the init exits. Without this parent, the
     machine's process 1 would have to reap the init. That could take a second, and in a container it might never
     happen. Sources: wait(2), prctl(2).
     """

@@ -67,8 +67,8 @@ def correction_steps(stack: Stack) -> list[str]:
 def note_errors(stack: Stack) -> None:
     """Record each error on the user's real hosts as a difference from the lab that can change a drill's outcome.
 
-    This keeps drills from passing. It applies even to an error that the lab reproduces, because the error may have
-    no effect in the lab, for example if the lab chooses another synchronous standby.
+    Such a difference keeps drills from passing. An error is recorded even if the lab reproduces it, because the error
+    may still have no effect in the lab. For example, the lab may choose another synchronous standby.
     """
     for problem in (problem for problem in _problems(stack) if problem.is_error):
         stack.differ(

@@ -21,7 +21,7 @@ Each write costs about 1.5 ms of CPU in kubectl, the API server and a kubelet.
 CLIENTS_MAX: Final = 4
 """The cap on a built-in drill's number of clients on Kubernetes.
 
-It is low because each client repeats its TLS login throughout an outage.
+Each client repeats its TLS login throughout an outage, so more clients mean more load on the relay.
 """
 PARTITION: Final = "primary-partition"
 LIVENESS_S: Final = 30
@@ -57,9 +57,10 @@ def lightened(drill: DrillSpec, shipped_keys: Collection[str]) -> DrillSpec:
 def lengthened(drill: DrillSpec, outage_s: float) -> DrillSpec:
     """Lengthen the built-in primary-partition drill, so that CloudNativePG has time to fence the primary.
 
-    The isolated primary runs until its liveness probe fails. The kubelet then starts a smart shutdown, which waits
-    for the open sessions. Any other drill is returned unchanged. Raises UnavailableError if the user's duration is
-    too short.
+    Fencing is slow. The isolated primary runs until its liveness probe fails. The kubelet then starts a smart
+    shutdown, which waits for the open sessions.
+
+    Any other drill is returned unchanged. Raises UnavailableError if the user's duration is too short.
     """
     if drill.name != PARTITION or len(drill.timeline) != 1 or "timeline.0.heal" not in drill.shipped_keys:
         return drill

@@ -120,7 +120,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         return {("patroni", key): f"{value} s" for key, value in asdict(settings.timing(spec)).items()}
 
     def program_defaults(self) -> ProgramDefaults:
-        """Return the settings for which a lab departs from Patroni's or PostgreSQL's default, with that default.
+        """Return Patroni's or PostgreSQL's default for each setting to which a lab gives another value.
 
         wal_keep_size is left out, because Patroni's default is the same as the lab's. use_pg_rewind is added,
         because a lab turns it on and Patroni by default does not.
@@ -131,9 +131,9 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         return defaults
 
     def _loop_query(self, spec: ClusterSpec) -> str:
-        # The result of this query is the time at which Patroni's last HA cycle began. Older Patroni releases also
-        # run the queries for health checks on the HA loop's connection. Those do not mark a cycle, so the CASE
-        # excludes them.
+        # The result of this query is the time at which Patroni's last HA cycle began. In older Patroni releases,
+        # health checks share the HA loop's connection. A health check's query does not mark the start of a cycle, so
+        # the CASE excludes that query.
         return (
             "SELECT max(CASE WHEN application_name = 'Patroni' AND query ~ 'pg_postmaster_start_time' "
             "THEN 'epoch' ELSE query_start END) "

@@ -118,8 +118,8 @@ def _owners_of_live_settings(file: FoundFile, clusters: Sequence[LooseCluster]) 
 def _far_owners(file: FoundFile, clusters: Sequence[LooseCluster], *, is_owned: bool) -> list[LooseCluster]:
     possible = [cluster for cluster in clusters if not cluster.excludes(file.listed)]
     if is_owned:
-        # The file already belongs to a nearby cluster. Add it to a distant one too only if it mentions a host of
-        # that cluster whose name has a dot, because unrelated projects use the same short names, such as etcd.
+        # The file already belongs to a nearby cluster. Share it with a distant cluster only if the file mentions one
+        # of that cluster's hosts by a dotted name. A short name, such as etcd, recurs in unrelated projects.
         possible = [cluster for cluster in possible if _has_full_names(cluster, file)]
     served = _served(file, possible)
     if file.kind not in STORE_KINDS:

@@ -54,7 +54,7 @@ class EtcdMember:
         is_gateway: Whether the process runs as ``etcd gateway`` or ``etcd grpc-proxy``.
         version: The version of etcd on the member's host, or "".
         failure: The error from parsing the configuration file, or None.
-        is_refused: Whether etcd is certain to reject the file too, when Outlast has failed to parse it.
+        is_refused: Whether etcd is certain to reject the file too. It is meaningful only if ``failure`` is set.
     """
 
     options: FileSettings

@@ -199,8 +199,8 @@ def _mount_kernel(first_pid: int) -> None:
 def _succeed_without_effect(calls: tuple[int, ...]) -> None:
     """Install a seccomp filter that makes the system calls `calls` return success without doing anything.
 
-    This is needed for calls such as setuid, which would fail because all users in the sandbox share one real user
-    ID. After such a failure, keepalived would skip its check script and report success.
+    All users in the sandbox share one real user ID, so calls such as setuid would fail without the filter. That
+    changes how programs behave: keepalived, for example, would skip its check script and report success.
     """
     load_number, jump_if_equal, answer, allow, error_zero = 0x20, 0x15, 0x06, 0x7FFF0000, 0x00050000
     tests = [(jump_if_equal, len(calls) - place, 0, call) for place, call in enumerate(calls)]

@@ -128,7 +128,7 @@ class SteppedFault(Fault):
         return {"run": words, "timeout_s": self.attached.command_timeout_s}
 
     async def _restoring(self, host: str, disabled: Sequence[str]) -> list[Step]:
-        """Return the steps to run after the run. They start `disabled`, the units that a boot does not start.
+        """Return the steps that start the units in `disabled` once the run is over. A boot does not start those units.
 
         If the host is the primary, or no primary is known, PostgreSQL and repmgrd are left for an administrator to
         start, because the server could come back as a second primary.

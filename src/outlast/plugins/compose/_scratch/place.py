@@ -146,7 +146,8 @@ class _ScratchPlace(AttachedPlace):
             primary = await self._replace(run)
         self._primary, self._running = primary, None
         end = await super().run(run)
-        # Never reuse a copy with Pgpool-II: it may have detached a node, and the servers do not show that.
+        # Never reuse a copy that runs Pgpool-II. Pgpool-II may have detached a node, and the PostgreSQL servers would
+        # still look healthy.
         if _did_no_damage(end) and not any("pgpool" in own for own in self._copy.programs.values()):
             self._running = run.spec
         return end

@@ -143,7 +143,7 @@ ETCD_LISTEN: Final = ReviewRule(
 
 
 def unreachable(deployment: Deployment, member: EtcdMember, option: str, address: str) -> Iterator[Problem]:
-    """Yield a problem if ``address``, at which others reach a member, is not among the hosts of its URLs.
+    """Yield a problem if a member's URLs do not cover ``address``, which others use to reach the member.
 
     ``option`` names the etcd option that holds the URLs, such as ``listen-peer-urls``.
 

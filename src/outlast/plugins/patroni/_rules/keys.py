@@ -36,7 +36,7 @@ _HAVE_METHODS: Final = ("bootstrap", "postgresql", f"{_DYNAMIC}.postgresql")
 """The sections that may also hold user-defined methods for bootstrapping or cloning a node."""
 _STORES: Final = ("consul", "etcd", "etcd3", "raft", "zookeeper")
 _UNMISTAKABLE: Final = ("", "bootstrap", "tags")
-"""The sections of patroni.yml whose key names are unambiguous; "" is the top level of the file.
+"""The sections of patroni.yml whose key names clearly point to that section; "" is the top level of the file.
 
 Such a section can be suggested as the right location of a misplaced key even if the file lacks the section.
 """

@@ -94,7 +94,8 @@ class ProgramSession:
         self._awaits_parts = False
         """Whether to wait for each of the program's activities to recover.
 
-        It is False if the user injects the faults, because an activity's normal pause could be mistaken for a fault.
+        An activity is a recurring piece of the program's work. The flag is False if the user injects the faults,
+        because an activity's normal pause could then be mistaken for a fault.
         """
         self._answers: list[tuple[int, int]] = []
         self._variables = environment.program_environment(config, settings, is_lab=is_lab)
@@ -210,7 +211,7 @@ class ProgramSession:
         activity, stated_s = self._activity, self._settings.learn
         if activity is None:
             return
-        # Start a second early, so that the steady state includes the commit that showed the program to be working.
+        # Backdate the observation by a second, so that it includes the commit that showed the program to be working.
         activity.since_ns = now_ns() - NS_PER_S
         is_planned = first_fault_s is not None and math.isfinite(first_fault_s)
         lead_s = first_fault_s if first_fault_s is not None and is_planned else 0.0
@@ -228,8 +229,11 @@ class ProgramSession:
     def last_ack_ns(self) -> int:
         """Return when the program last worked. If it has several activities, the one seen least recently decides.
 
-        A program that has exited is not waited for. In a lab with scheduled faults, the result is the earliest time
-        that any call has computed in the last two seconds, because an error can take that long to appear in the logs.
+        A program that has exited is not waited for.
+
+        An error can take two seconds to appear in the logs, so the program may seem to have recovered when it has not.
+        In a lab with scheduled faults, this method therefore returns the earliest time that it has computed during the
+        last two seconds.
         """
         ops, at_ns = self._recent_ops(), now_ns()
         urls_ns = [last_steady_ns(ops, self._config.workload, key) for key in range(len(self._settings.http))]

@@ -9,7 +9,7 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec
 
 CONNECTIONS_MAX: Final = 500
-"""The largest ``max_connections`` that a lab will exhaust, because each connection is a process on this machine."""
+"""The most connection slots that a lab occupies. The limit exists because each connection costs a local process."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

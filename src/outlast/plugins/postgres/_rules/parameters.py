@@ -117,7 +117,7 @@ def check_listen_addresses(deployment: Deployment) -> Iterator[Problem]:
             # the command line may supply one. If it has some other address, NAT may forward the manager's
             # connections to it.
             is_certain = bool(at) and deployment.addresses.machine(listening or "localhost") == "localhost"
-            # The fix is "*" and not the host's address, because cloned standbys copy this file.
+            # The fix is "*". Cloned standbys copy this file, and this host's address would be wrong for them.
             yield Problem(at, {"host": node.host}, at.set_to("*"), is_certain)
 
 
@@ -238,7 +238,7 @@ def check_only_socket(deployment: Deployment) -> Iterator[Problem]:
 def check_extra_socket(deployment: Deployment) -> Iterator[Problem]:
     """Report ``.`` among several socket directories.
 
-    No fix is offered, as clients may rely on the other directories.
+    No fix is offered, because replacing the list would remove directories that clients may rely on.
     """
     for server in deployment.parameter_sets:
         directories = _socket_directories(server)

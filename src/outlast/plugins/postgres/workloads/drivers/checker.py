@@ -311,7 +311,7 @@ class Reconnect:
     def check(self, history: History, deadline: int) -> Finding:
         """Report the longest delay of the setups that affect the verdict, with every score as evidence.
 
-        The verdict is UNKNOWN if the workload ended before one of those setups recovered or exceeded the limit.
+        The verdict is UNKNOWN if no such setup failed, but one had not yet recovered when the workload ended.
         """
         found = scores(history, self.limit_s)
         if found is None:
