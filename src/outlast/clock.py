@@ -1,7 +1,7 @@
 """Time functions for measurement and for display.
 
-All times that are compared are CLOCK_MONOTONIC in nanoseconds. That clock is shared by all processes on a
-machine, and clock faults do not affect it. Wall time is only used for display.
+Measurements and deadlines use CLOCK_MONOTONIC in nanoseconds. That clock is shared by all processes on a
+machine, and clock faults do not affect it. The wall time functions provide timestamps for display and file names.
 """
 
 from __future__ import annotations

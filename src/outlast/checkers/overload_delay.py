@@ -21,7 +21,10 @@ from outlast.history.op import NEVER
 from outlast.units import NS_PER_S
 
 SLOWDOWN_MAX: Final = 16.0
-"""The largest slowdown assumed for CPU-bound processes. CPU pressure saturates, so it cannot measure more."""
+"""The largest slowdown assumed for CPU-bound processes.
+
+The slowdown is derived from CPU pressure, which saturates near 100% and cannot tell larger slowdowns apart.
+"""
 WAKING_SLOWDOWN_MAX: Final = 6.0
 """The largest slowdown assumed for processes that mostly sleep, such as a cluster manager's loop.
 
@@ -43,7 +46,7 @@ _SPANS_MAX: Final = 200
 _SHORTEST_TIMEOUT_SHARE: Final = 0.25
 """The shortest interruption of the primary that is assumed to be able to cause a failover.
 
-It is an approximate fraction of the failover downtime that the cluster manager's timeouts allow.
+The value is a rough estimate, given as a fraction of the downtime that the cluster manager's timeouts allow.
 """
 _NOT_WEIGHED: Final = "no measured delay accounts for it"
 _STARVING: Final = "cpu_starve"
@@ -198,8 +201,9 @@ def _waited_enough(finding: Finding, overload: Overload) -> str:
     On a busy machine, Outlast already multiplies its timeouts by a factor. Overload normally explains a timeout
     only if the measured slowdown exceeds that factor.
 
-    A finding with a count, a limit and no evidence is different: nothing failed, but the run completed too few
-    steps in its time. Overload explains that if the run could have reached the limit without the slowdown.
+    If the finding has a numeric value and limit but no evidence, then nothing failed: the run only completed fewer
+    steps (the value) than were required (the limit). Overload explains this shortfall if the run could have
+    completed enough steps without the slowdown.
     """
     slowdown = overload.slowdown(FAILOVER_WORK_S) + overload.stalled_s() / FAILOVER_WORK_S
     if (

@@ -13,7 +13,10 @@ from outlast.systems.base import Cluster
 
 
 def zone_hosts(cluster: Cluster, zone: str) -> tuple[str, ...]:
-    """Return the members of a zone that have a host in the lab. Services that this machine cannot run have none."""
+    """Return the members of a zone that have a host in the lab.
+
+    A service has no host if this machine cannot run the service.
+    """
     return tuple(name for name in cluster.spec.zones[zone] if name in cluster.lab.hosts)
 
 

@@ -1,7 +1,7 @@
 """Makes sections (the cluster settings that plugins add) behave like fields of ``ClusterSpec``.
 
-All sections are stored in one field, so that the class can be defined without reading entry points. In keyword
-arguments, documents and the JSON schema, each section is a top-level key like any other.
+All sections are stored in one field, so that ``ClusterSpec`` can be defined without first finding the installed
+plugins. In keyword arguments, documents and the JSON schema, each section is a top-level key like any other.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ class Sectioned:
         __dataclass_fields__: ClassVar[dict[str, Any]]
         __pydantic_fields__: ClassVar[dict[str, FieldInfo]]
         sections: Mapping[str, object]
-    else:  # hidden from type checkers, which would otherwise accept any attribute
+    else:  # Hide __getattr__ from type checkers, or they would accept any attribute name.
 
         def __getattr__(self, key: str) -> object:
             if key != SECTIONS_FIELD and key in self.sections:

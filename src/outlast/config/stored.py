@@ -43,8 +43,9 @@ def read_stored_cluster(path: Path) -> ClusterSpec:
     """Load a cluster from a file that holds the output of ``to_document``. Raises ConfigError or PluginError.
 
     Validation is normally skipped. The spec was validated before it was written, and validating it again would
-    take longer than all the rest of a command that inspects a lab. A file is validated only if it is from another
-    version, is damaged, or has a third-party section.
+    take longer than all the rest of a command that inspects a lab. A file is validated only if it cannot be
+    parsed or its keys differ from the built-in fields. That happens if the file is from a version with other
+    fields, or has a third-party section.
     """
     with contextlib.suppress(OSError, ValueError, TypeError, AttributeError, KeyError):
         return _as_written(json.loads(path.read_bytes()))
@@ -60,7 +61,7 @@ def read_stored_cluster(path: Path) -> ClusterSpec:
 def _as_written(document: dict[str, Any]) -> ClusterSpec:
     """Build a cluster spec, without validation, from a complete document that this version of Outlast wrote.
 
-    Any other document raises one of the errors that ``read_stored_cluster`` suppresses.
+    A document with missing or extra keys raises one of the errors that ``read_stored_cluster`` suppresses.
     """
     ports = document["ports"]
     parts = {

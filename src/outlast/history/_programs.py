@@ -1,7 +1,7 @@
 """What a run recorded about a user's program, apart from its operations.
 
-Each commit that was observed on the servers is stored as an operation whose function is
-``commit_function(workload)`` and whose key is an index into ``ProgramRecord.tables`` and ``changes``.
+Each commit that was observed on the servers is stored as an operation in the history. The operation's function
+name is ``commit_function(workload)``. Its key is an index into ``ProgramRecord.tables`` and ``ProgramRecord.changes``.
 """
 
 from __future__ import annotations

@@ -77,8 +77,8 @@ def two_primaries(history: History) -> tuple[TwoPrimaries, ...]:
     terms = sorted(_terms(history.observations), key=lambda term: term[0].at_ns)
     for first, second in itertools.combinations(terms, 2):
         # Each term is an unbroken series of samples in which one server was primary. A sample is timestamped when
-        # its response arrives, which may be late. Only the next sample, which was requested after that, proves that
-        # the role still held at that timestamp. A term is therefore certain only up to its second-to-last sample.
+        # its response arrives, and by then the server may have stepped down. The next sample is requested later, so
+        # it proves that the server had not. A term is therefore certain only up to its second-to-last sample.
         start_ns, end_ns = second[0].at_ns, min(first[-2].at_ns, second[-2].at_ns)
         if start_ns >= end_ns:
             continue

@@ -294,10 +294,15 @@ def _applicable(checkers: Sequence[Checker], history: History, stated: Mapping[s
 def _in_context(findings: Sequence[Finding], history: History, document: RunDocument) -> list[Finding]:
     """Add a cause to each finding, and adjust the verdicts for the conditions of the run.
 
-    The conditions are skipped failure detection (fast-forward), faults that could not be healed, overload of this
-    machine, and parts of the user's setup that the lab lacks or replaces. A finding whose cause is marked
-    ``permanent`` is not invalidated by overload, because it would occur on an idle machine too. If the machine was
-    too slow to run the drill as planned, a finding that reports this is appended.
+    These conditions can change a verdict:
+
+    - The run skipped the wait for failure detection (fast-forward).
+    - A fault could not be healed.
+    - This machine was overloaded. A finding whose cause is marked ``permanent`` keeps its verdict, because it would
+      occur on an idle machine too.
+    - The lab lacks or replaces a part of the user's setup.
+
+    If the machine was too slow to run the drill as planned, an extra finding reports that.
     """
     requested = document.drill.get(FAST_FORWARD) is True
     findings = with_fast_forward([*map(_directed, findings)], history, requested=requested)
@@ -415,9 +420,9 @@ async def recover(
 ) -> tuple[float | None, str]:
     """Start whatever is stopped, and wait until the cluster is healthy.
 
-    First, every host that is powered on starts any of its programs that are not running, as a machine does when it
-    boots. Outlast does this in place of a human operator, as the action ``start``. It is needed because a watchdog
-    may have reset a host, and because nothing else restarts a program that a fault killed, directly or indirectly.
+    First, Outlast starts the stopped programs on every host that is powered on. It does this in place of a human
+    operator, as the operator action ``start``. Programs can be stopped because a watchdog reset their host, or because
+    a fault killed them, directly or indirectly, and nothing else restarts them.
     Members with a permanent fault are neither started nor waited for.
 
     Returns:

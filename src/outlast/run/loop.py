@@ -138,6 +138,8 @@ async def run_loop(subject: Subject, driver: RunDriver, say: Progress) -> RunRes
 
     Raises:
         UnavailableError, ConfigError: The run is not possible here. Nothing is stored.
+        AbortedError: An UnavailableError that is not skippable occurred after the workload had started. The
+            recordings are stored first.
         Exception: Any other error that ended the run. The recordings are stored first. If overload of this
             machine may have caused a ClusterError, a TooBusyError is raised instead.
     """

@@ -47,7 +47,7 @@ class HasSafetyLimits(Protocol):
 class Reservable(Protocol):
     """A cluster that only one command may use at a time.
 
-    Outlast's faults and tables are removed when the command ends.
+    When the command releases the cluster, Outlast heals its faults and drops its tables.
     """
 
     def reserve(self, *, faults: bool) -> contextlib.AbstractAsyncContextManager[None]:

@@ -51,7 +51,8 @@ def standby_reasons(
             continue
         own = replace(search, symptom=replace(period, node=node), lines=lines)
         reasons.append(_reason(own, rules, history, is_down=not any(roles)))
-    # If the primary was back before any standby reacted, there is nothing to explain.
+    # If no failover was due and no rule matched, the primary was back before any standby reacted. There is then
+    # nothing to explain.
     return tuple(reasons) if was_due or any(reason.rule != UNKNOWN for reason in reasons) else ()
 
 
@@ -90,9 +91,9 @@ def with_reasons(cause: Cause, reasons: tuple[StandbyReason, ...], rules: Sequen
 def _unaided_until_ns(symptom: Symptom, history: History) -> int:
     """Return when Outlast healed a fault on the primary, or the end of the symptom if that is earlier.
 
-    After this time, the standbys' logs describe the primary's return and no longer explain the missing failover. A
-    fault that was healed in the first half of the symptom's period is ignored, because the standbys then had most
-    of the period to react.
+    After the healing, the standbys' logs describe the primary's return and no longer explain the missing failover.
+    A healing in the first half of the symptom's period is ignored, because it would cut off most of the time in
+    which the standbys could react.
     """
     halfway_ns = (symptom.start_ns + symptom.end_ns) // 2
     healings_ns = (

@@ -43,7 +43,8 @@ class Comments:
         evidence: list[Evidence] = []
         count = 0
         for key, reads in each_key(ops, acked(ops, "read")):
-            # A value that was written more than once may be visible from its first attempt on.
+            # Map each value to its first write, because a value that was written more than once may be visible
+            # from then on. The writes are reversed so that the first one overwrites the others.
             by_value: dict[Hashable, int] = {
                 freeze(value_of(ops, index)): index for index in writes.get(key, reads[:0])[::-1].tolist()
             }

@@ -16,7 +16,7 @@ CORRECTIONS: Final = {REVIEW_KEY: "corrected"}
 
 
 class PatchWriter:
-    """Adds to an assessment's remedies the file diffs and manual steps that apply them.
+    """Completes each remedy in an assessment with the file diffs and manual steps that apply the remedy.
 
     Args:
         changes: Returns the diffs and steps that apply some settings. It is slow, so its results are cached.

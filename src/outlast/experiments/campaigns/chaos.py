@@ -5,9 +5,9 @@ scenario, duration, seed and cluster file give the same timeline, whatever the c
 timeline is either symbolic, such as ``primary``, or a node name from the cluster file.
 
 Faults come in waves. The faults in a wave overlap, and the cluster has time to recover between waves. The
-second fault of a wave avoids what the first one took down, because it could not take effect there. The end of
-the drill is kept free of new waves, so that a failover can finish. After the last wave, all faults are healed
-and the cluster must become healthy.
+second fault of a wave avoids any node that the first fault took down, because a fault has no effect on such a node.
+No wave starts near the end of the drill, so that a failover can finish. After the last wave, all faults are
+healed and the cluster must become healthy.
 
 A scenario draws only the choices that apply to the system. Its first fault is drawn from ``Scenario.namesake``, so
 that the drill always contains the kind of fault that the scenario is named after. A scenario that tests failover
@@ -51,8 +51,8 @@ RANDOM_NODE: Final = "random-node"
 STANDING: Final = "one-standby"
 """The target that replaces ``RANDOM_NODE`` while an earlier fault keeps a symbolic target, such as ``primary``, down.
 
-When the timeline is generated, it is not known which node that will be. This target is resolved during the run, and
-prefers a standby that is still up.
+The generator cannot know which node the symbolic target will be, so it cannot name a different node.
+``one-standby`` is resolved during the run instead, and prefers a standby that is still up.
 """
 
 FAILOVER_S: Final = {"fast": 25.0, "default": 45.0}
@@ -135,7 +135,8 @@ def chaos_drill(name: str, duration_s: float, seed: int, cluster: ClusterSpec) -
     while choices and at_s <= duration_s - min(TAIL_S, duration_s * TAIL_SHARE):
         options = choices if timeline else namesake
         if not scenario.namesake and duration_s - at_s < FAILOVER_S[cluster.profile] + 2 * TAIL_S:
-            options = brief  # do not spend the little time that is left on a single fault
+            # Little time is left, and a fault that lasts until a failover could use up all of it.
+            options = brief
         first = _draw(options, rng, cluster, at_s)
         timeline.append(first)
         if rng.random() < scenario.together:
@@ -195,9 +196,8 @@ def own_workload(cluster: ClusterSpec) -> str:
 
 def fits(choice: Choice, cluster: ClusterSpec) -> bool:
     """Return whether a fault applies to this cluster. ``refuse`` checks later whether the machine supports it."""
-    needs_lease = (
-        choice.until_failover and choice.params.get("process") == "manager"
-    )  # killing the manager causes a failover only when its lease in the DCS expires
+    # Killing the manager causes a failover only when its lease expires, and a lease needs a DCS.
+    needs_lease = choice.until_failover and choice.params.get("process") == "manager"
     if choice.on.startswith(DCS) or choice.params.get("kind") == "dcs-only" or needs_lease:
         return bool(cluster.dcs)
     needs_servers = fault(choice.fault).needs_servers or choice.params.get("kind") == "replication-only"
@@ -223,8 +223,8 @@ def _draw(
     """Draw a fault, its target and its duration.
 
     Args:
-        beside: The earlier fault that the new one overlaps, if any. A random target avoids the node that it took
-            down.
+        beside: The earlier fault that the new one overlaps, if any. A random target avoids the node that
+            ``beside`` took down.
     """
     choice = rng.choices(choices, [option.weight for option in choices])[0]
     on = choice.on

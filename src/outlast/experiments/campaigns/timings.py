@@ -32,8 +32,8 @@ def timings_within(
 
     Args:
         cluster: Returns the cluster's spec with the given timeout settings applied.
-        fixed: The user's NAME=VALUE settings, which must not be varied. If they include the main timeout, the one
-            that tuning varies, then only that setting is returned.
+        fixed: The user's NAME=VALUE settings, which must not be varied. Each system has one main timeout
+            that tuning varies. If the user has fixed that timeout, the result holds only the user's setting.
 
     Raises:
         UnavailableError: The system has no manager to tune.

@@ -76,8 +76,11 @@ def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
     If only the expected checks failed, the verdict is ``pass``, and ``expectation`` holds the run's own result.
 
     However, an undecided check (``unknown`` or ``invalid``) may hide a second failure, so the test then takes that
-    check's verdict. An undecided check is ignored if overload caused it, or if it was expected to fail anyway. The
-    second exception does not cover the checks in ``_MUST_BE_DECIDED``, which validate the experiment itself.
+    check's verdict. An undecided check is ignored in two cases:
+
+    - Overload left the check undecided.
+    - The check was expected to fail anyway, and is not in ``_MUST_BE_DECIDED``. The checks in that set validate
+      the experiment itself.
     """
     if expected is None or isinstance(member, SkippedReport):
         return member

@@ -181,8 +181,8 @@ def _edn(value: Any) -> str:
 def _edn_key(key: str) -> str:
     """Format a map key as EDN.
 
-    Keys are stored as strings. A key that was not a string is stored as JSON, and a string that would parse
-    as JSON is stored in quotes.
+    The history stores every map key as a string. A key of another type was encoded as JSON. A string key that looks
+    like JSON was put in quotes, to tell the two apart.
     """
     try:
         value = json.loads(key)

@@ -34,7 +34,8 @@ OPEN's payload is JSON: [host, port, TCP_USER_TIMEOUT in ms].
 class Multiplexer:
     """One end of the relay, which carries many TCP connections (channels) over one pair of pipes.
 
-    There is no per-channel flow control, because database clients wait for each response.
+    There is no per-channel flow control. A database client waits for each response before it sends more, so data
+    does not pile up on a channel.
 
     Attributes:
         frames: The number of frames received so far.

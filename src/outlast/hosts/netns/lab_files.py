@@ -1,4 +1,7 @@
-"""Two files in a lab's directory: the settings of the program that launches the lab, and the pid of the lab's init."""
+"""Two files in a lab's directory.
+
+One holds the settings of the program that launches the lab. The other holds the pid of the lab's init process.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +53,7 @@ def process_start_ticks(pid: int) -> int:
 
 
 def init_pid(folder: Path) -> int | None:
-    """Return the pid, on the machine, of the init of the lab in ``folder``, or None if it has exited."""
+    """Return the pid of the lab's init process as seen from outside the lab, or None if it has exited."""
     try:
         saved = json.loads((folder / PID_NAME).read_text())
         pid = int(saved["pid"])

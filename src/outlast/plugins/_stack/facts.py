@@ -170,8 +170,8 @@ def delays(stack: Stack) -> Iterator[tuple[str, float]]:
 def slot_copies(stack: Stack) -> SlotCopyFacts | None:
     """Return the logical slots that Patroni copies to standbys, and how long to wait for the copies, or None.
 
-    The wait covers three of Patroni's ``loop_wait`` cycles, because it takes one each to create, publish and copy a
-    slot.
+    The wait covers three ``loop_wait`` cycles. Patroni needs one cycle to create a slot, one to publish it, and one
+    to copy it.
     """
     deployment = Deployment(stack)
     dynamic = deployment.patroni.dynamic

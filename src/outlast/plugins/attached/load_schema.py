@@ -1,4 +1,4 @@
-"""The workload's schema and role, which are all that Outlast ever creates in an attached cluster's database.
+"""The workload's schema and role. Outlast creates only these and the schema's contents in an attached database.
 
 The role cannot log in and owns nothing but the schema. Clients log in with the user's credentials and then
 assume the role, so no new password or pg_hba.conf line is needed. Both objects carry a comment that marks
@@ -75,8 +75,8 @@ async def create(primary: Connection, members: Collection[str]) -> bool:
             await primary.execute(f"CREATE ROLE {LOAD_NAME} NOLOGIN")
             await primary.execute(f"COMMENT ON ROLE {LOAD_NAME} IS '{MARK}'")
             for member in (sql.SQL("CURRENT_USER"), *map(sql.Identifier, members)):
-                # Send the role's name as UTF-8 whatever the database's encoding is. The user logs in with the UTF-8
-                # bytes of the name, so only those bytes match the role.
+                # Send the member's name as UTF-8, whatever the database's encoding is. The member logs in with the
+                # UTF-8 bytes of its name, so those are the bytes that PostgreSQL has stored for it.
                 await primary.execute(f"GRANT {LOAD_NAME} TO {member.as_string()}".encode())
         owner = LOAD_NAME if creates_roles else "CURRENT_USER"
         await primary.execute(f"CREATE SCHEMA {LOAD_NAME} AUTHORIZATION {owner}")

@@ -74,7 +74,8 @@ class _PgpoolConfEditor(DeployedEditor, PgpoolEditor):
 
     def file_edits(self, change: SettingsChange) -> Iterator[tuple[str, Edit]]:
         """Yield edits that set each key on every instance, including its per-backend overrides."""
-        # primary_lease exists only in Outlast's cluster files, so no edit of pgpool.conf can make this change.
+        # primary_lease is a setting of Outlast, not of Pgpool-II. A change that includes it cannot be made in
+        # pgpool.conf.
         if LEASE in change.named("pgpool"):
             return
         for instance in self._instances:

@@ -113,9 +113,8 @@ async def switchover(cluster: ReplicationCluster, target: str | None) -> str:
                 hint="check the cluster with `outlast status`",
             )
         server = cluster.server_config(old).server
-        await server.ask(
-            "127.0.0.1", "CHECKPOINT", standby_server.REWIND_TIMEOUT_S
-        )  # a checkpoint in advance shortens the shutdown checkpoint
+        # A checkpoint now leaves less work for the shutdown checkpoint.
+        await server.ask("127.0.0.1", "CHECKPOINT", standby_server.REWIND_TIMEOUT_S)
         cluster.say(f"switchover: shutting down {old} cleanly")
         with accepted():
             await server.stop(standby_server.STOP_TIMEOUT_S)

@@ -84,7 +84,8 @@ def _counterpart(usual: ComparableSetting, unique: Sequence[ComparableSetting]) 
 
     ``unique`` holds the settings that only this host has.
 
-    The items of a list all have the same name, so the most similar value is chosen among them.
+    Several of them can have the name of ``usual``, because all items of a list share one name. In that case, the
+    setting with the most similar value is chosen.
     """
     values = [setting.value for setting in unique if setting.name == usual.name]
     if len(values) > 1 or usual.name == ("pg_hba",):

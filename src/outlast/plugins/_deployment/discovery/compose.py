@@ -81,7 +81,8 @@ def read_services(file: FoundFile, managers: Sequence[FoundFile]) -> list[Compos
 def with_implied_build(compose_file: Path, service: Tree) -> Tree:
     """Return the service with an added ``build`` key if its image seems to be built locally.
 
-    That is assumed for a Patroni image without a namespace when a Dockerfile is next to the Compose file.
+    An image counts as locally built if its name contains "patroni" but no "/", and a Dockerfile is next to the
+    Compose file.
     """
     image = service["image"] if isinstance(service.get("image"), Text) else ""
     is_local = "build" not in service and "/" not in image and "patroni" in image

@@ -16,7 +16,7 @@ MANAGER_KINDS: Final = ("patroni", "repmgr", "pgpool")
 """The cluster managers. If a cluster has several, the first in this order is in charge of failover."""
 STORE_KINDS: Final = ("etcd", "consul", "zookeeper")
 PATRONI_FRAGMENT: Final = "patroni fragment"
-"""The kind of every file but the first in a directory whose files Patroni merges into one configuration."""
+"""Patroni can merge a directory's files into one configuration. Every such file except the first has this kind."""
 _YAML_KEYWORDS: Final = (
     "scope: restapi bootstrap: data_dir loop_wait retry_timeout synchronous_ failsafe_mode maximum_lag pause: "
     "trigger-key -urls initial-cluster _join bootstrap_expect bind_addr services: PATRONI_"
@@ -108,7 +108,8 @@ def has_keyword(name: str, head: bytes) -> bool:
 def kind_of(path: str, code: str) -> str:
     """Return the format of a file, or "" for any other file.
 
-    ``variables`` is a file of ``PATRONI_*`` variables, and ``patronictl`` is the output of ``show-config``.
+    The format ``variables`` means a file of ``PATRONI_*`` variables. The format ``patronictl`` means the output of
+    ``patronictl show-config``.
 
     Args:
         code: The file's text without comments.
@@ -158,9 +159,8 @@ def _kind_by_keys(name: str, keys: set[str], code: str) -> str:
         return "compose" if re.search(r"\.ya?ml\b", name) or is_only_yaml(code) else ""
     if keys and re.search(r"compose.*\.ya?ml$", name):
         return "compose"
-    if any(
-        re.fullmatch(_CONSUL_OPTION, key) for key in keys
-    ):  # Consul is tested before Patroni, because both have the keys bootstrap and data_dir.
+    # Test for Consul before Patroni, because both have the keys bootstrap and data_dir.
+    if any(re.fullmatch(_CONSUL_OPTION, key) for key in keys):
         return "consul"
     if _is_patronis(name, keys, code):
         return "patroni"
@@ -174,7 +174,8 @@ def _kind_by_keys(name: str, keys: set[str], code: str) -> str:
 def _is_patronis(name: str, keys: set[str], code: str) -> bool:
     sections = keys & _PATRONI_SECTIONS
     if sections == {"postgresql"} and not keys & _PATRONI_STORES and "patroni" not in name:
-        # An application has such a section too, with a host and a port.
+        # An application's configuration may also have a postgresql section, with a host and a port. Therefore
+        # require a scope, and one of Patroni's own keys inside the section.
         section = re.search(r"(?ms)^postgresql:.*?(?=^\w|\Z)", code)
         return "scope" in keys and _PATRONI_INNER_KEY.search(section[0] if section else code) is not None
     if {"scope", "name"} <= keys and (sections or keys & _PATRONI_STORES or "patroni" in name):

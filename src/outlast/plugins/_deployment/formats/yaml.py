@@ -22,7 +22,11 @@ from outlast.plugins._deployment.formats.settings import FileSetting, FileSettin
 _MERGE_TAG: Final = "tag:yaml.org,2002:merge"
 _INTEGER_BITS_MAX: Final = 4096
 _DEPTH_MAX: Final = 500
-"""The maximum nesting depth. Only aliases can exceed it, because PyYAML hits Python's recursion limit first."""
+"""The maximum nesting depth.
+
+Only nesting through aliases can exceed it. If the text itself is nested this deeply, PyYAML hits Python's recursion
+limit first.
+"""
 _QUOTED_WORD: Final = re.compile(r"""(?:(?<=alias)|(?<=anchor)|(?<=handle)) ['"].*""")
 """Matches the part of a PyYAML error message that quotes the input. It is removed because it may be a password."""
 _LIBYAML_IS_LENIENT: Final = re.compile(r"""[\t?!]|["'\]}]#|[|>][-+\d]*#|.\ufeff""", re.DOTALL)

@@ -129,6 +129,6 @@ def socket_links(stack: Stack, host: StackHost, postgres: PostgresInstall) -> di
     if not port or not server.is_file() or _contains(server, _SOCKET_DIRECTORY):
         return {}
     usual, own = (f"{directory}/.s.PGSQL.{port}" for directory in (_SOCKET_DIRECTORY, "/tmp"))
-    # If the files set the socket directory, the build's clients still look in /tmp. Otherwise the server listens in
-    # /tmp, and other clients look in the usual directory.
+    # If the user's files set the socket directory, this build's clients still look in /tmp, so the link goes
+    # there. Otherwise the server listens in /tmp, so the link goes in the usual directory, where other clients look.
     return {own: usual} if "unix_socket_directories" in _settings(stack, host) else {usual: own}

@@ -213,7 +213,8 @@ def check_replication_rule(cluster: OperatedCluster) -> Iterator[Problem]:
 def _may_admit_standby(line: str) -> bool:
     """Return whether a pg_hba line may allow replication over TCP.
 
-    Any address counts, because a sidecar's proxy connects over the loopback interface.
+    Even a loopback address counts, because a sidecar proxy may forward a standby's connection over the loopback
+    interface.
     """
     try:
         rule = parse_rule(line)

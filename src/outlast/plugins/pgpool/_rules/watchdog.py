@@ -96,8 +96,8 @@ def check_member_count(deployment: Deployment) -> Iterator[Problem]:
 def check_quorum(deployment: Deployment) -> Iterator[Problem]:
     """Report that ``failover_when_quorum_exists`` is off, which lets a minority start a failover.
 
-    With two members, the advice is to add a third first. Otherwise the loss of a host would end the quorum
-    and so prevent the failover.
+    If the watchdog needs both of its two members for a quorum, the advice is to add a third member first. With the
+    setting on and only two members, the loss of a host would end the quorum and prevent the failover.
     """
     for pgpool in _members(deployment):
         if not pgpool.is_on("failover_when_quorum_exists"):

@@ -18,7 +18,10 @@ SETTLED_NS: Final = 3 * NS_PER_S
 _SECOND_SAMPLES: Final = 2
 _RATE_SAMPLES: Final = 4
 _LOGIN_NS: Final = 3 * NS_PER_S // 4
-"""The age below which a connection's replies do not count as work. They may only show that a pool has logged in."""
+"""How long a connection must be open before its replies count as work.
+
+Earlier replies may be just the login of a connection that a pool has opened.
+"""
 _LEAST_RATE_OF_CONNECTIONS: Final = 2 / 3
 _LEAST_RATE_OF_PROCESSES: Final = 0.85
 
@@ -101,7 +104,8 @@ class ProcessWork:
 def _replaced(usual: set[str], connected: set[str], locks: int) -> set[str]:
     """Return the names of processes that have disconnected because others took over their advisory locks.
 
-    This covers programs whose processes stay connected only while they hold a lock.
+    In some programs, a process stays connected only while it holds a lock. The absent processes count as replaced if
+    there are at least as many locks, and at least as many newly connected processes.
     """
     absent = usual - connected
     return absent if len(absent) <= min(locks, len(connected - usual)) else set()
@@ -123,9 +127,10 @@ def _strengths(name: str, series: _Series, since_ns: int, fault_ns: int) -> Iter
     One result compares the number of busy processes, and another the number of connections. Each is yielded only if
     that number was above 1 before the fault.
 
-    A sample passes if it reaches either the earlier number or most of the earlier reply rate. Either suffices,
-    because a pool that shrinks keeps its rate, and an overloaded machine keeps the number. Both fall when workers
-    die. The earlier rate is that of the quietest second, so that a spike does not raise it.
+    A sample passes if it reaches either the earlier number or most of the earlier reply rate. One of the two is
+    enough, because each can fall in a healthy program: a shrinking pool lowers the number, and an overloaded machine
+    lowers the rate. Both fall when workers die. The earlier rate is measured in the quietest second, so that a spike
+    does not inflate the baseline.
     """
     seconds = [(at_ns, use) for at_ns, use in _summed(series, _SECOND_SAMPLES) if since_ns < at_ns < fault_ns]
     per_second = min((use.replies for _, use in seconds[_RATE_SAMPLES:]), default=0)

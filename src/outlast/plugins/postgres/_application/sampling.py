@@ -1,7 +1,7 @@
 """Samples every primary of a lab, and keeps a copy of its WAL.
 
-A commit becomes visible only when its wait for a standby has ended, just before the server acknowledges it. So the
-WAL shows what was committed, and the transaction snapshots show what was acknowledged.
+The WAL shows which transactions committed, but not which were acknowledged. Transaction snapshots show that: a
+commit becomes visible in a snapshot only after any wait for a standby, just before the server acknowledges it.
 """
 
 from __future__ import annotations
@@ -33,11 +33,12 @@ INTERVAL_S: Final = 0.2
 _AT_RISK_INTERVAL_S: Final = 0.01
 """The interval at which a primary is sampled while a standby is missing or lagging.
 
-Only in that state can a commit that is older than the last sample be lost, so samples are then taken more often.
+While all standbys keep up, a failover can lose only the newest commits. Otherwise it can also lose commits from
+before the last sample, so the primary is sampled more often.
 """
 _STANDBY_INTERVAL_S: Final = 0.25
 _CALM_INTERVALS: Final = 8
-"""How many times longer the pause between polls of a standby is while all standbys keep up with a primary.
+"""The factor by which polling of a standby slows down while all standbys keep up with a primary.
 
 A poll looks for a promotion, and a standby that still follows a primary cannot have been promoted.
 """
@@ -75,10 +76,11 @@ class PrimarySample(NamedTuple):
 
     Attributes:
         connection: The sequence number of the sampler's connection. If it changes, the server may have restarted.
-        next_xid: The xmax of the transaction snapshot: no transaction from this ID on had finished. ``running``
-            lists the unfinished ones below it. This ID has 64 bits, whereas the other transaction IDs have 32.
-        uncommitted: The transactions that are running or were rolled back, among the IDs from the previous sample's
-            ``next_xid`` up to this one's.
+        next_xid: The snapshot's xmax. Every transaction with this ID or a higher one was unfinished. The value has
+            64 bits, whereas the transaction IDs in the lists have 32.
+        running: The unfinished transactions with IDs below ``next_xid``.
+        uncommitted: The transactions that are running or were rolled back. Only the IDs between the previous
+            sample's ``next_xid`` and this sample's ``next_xid`` are included.
         waiting: The transactions that wait for a standby.
         sessions: How many connections the application has.
         is_sync: Whether synchronous_standby_names is set.
@@ -166,7 +168,8 @@ class PrimarySampler:
                     await self._sample_on(node, connection)
             except (psycopg.Error, OSError) as error:
                 self.last_error = f"{node}: {str(error).strip()}"
-                # FATAL 57P01 comes from a clean shutdown, and also when only the postmaster has died.
+                # A backend reports AdminShutdown (57P01) on a clean shutdown, but also if the postmaster dies.
+                # Only the message tells the two cases apart.
                 is_clean = isinstance(error, psycopg.errors.AdminShutdown) and "postmaster" not in str(error)
                 if server.is_connected and server.term is not None and not is_clean:
                     server.term.may_have_crashed = True

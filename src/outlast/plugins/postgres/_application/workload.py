@@ -83,7 +83,7 @@ class ApplicationWorkload(ProgramWorkload):
         config = replace(connected(context, spec, base), clients=clients, argv=argv, folder=str(folder))
         if endpoint_of(context.cluster.spec) and context.route == LibpqRoute.kind:
             config = replace(config, dsn=make_conninfo(config.dsn, host=PRIMARY_NAME, port=POSTGRES_PORT))
-        # Twice the timeout: the main process stops first, and then the others.
+        # Allow two stop timeouts: one for the program's main process, and then one for its other processes.
         return [replace(config, drain_s=2 * settings.stop_timeout)]
 
     async def _with_connection_probe(

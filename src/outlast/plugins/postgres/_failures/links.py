@@ -71,15 +71,15 @@ def _flap_lengths_s(catalog: ClusterCatalog) -> tuple[float, ...]:
 def virtual_address_flaps(catalog: ClusterCatalog, name: str, title: str) -> FailureMode:
     """Return a failure that partitions one keepalived host several times.
 
-    After each partition, two hosts hold the virtual IP, and one of them must release it.
+    When a partition heals, two hosts hold the virtual IP, and one of them must release it. The order of their
+    adverts decides whether the clients end up at the host that keeps the address.
 
-    Whether the clients end up at the host that keeps the address depends on which host advertises first. Cutting
-    off any keepalived host has this effect. The primary's host is avoided, because its cluster manager might not
-    tolerate the partition.
+    A partition of any keepalived host creates two holders. This failure avoids the primary's host, because the
+    cluster manager there might not tolerate the partition.
     """
     advert_s = catalog._circumstances.advert_s
     host = next(host for host in catalog._circumstances.vrrp_hosts if host != catalog.spec.primary().name)
-    # The downtime limit allows twice the longest cut, because TCP retransmissions back off exponentially.
+    # TCP doubles its wait after each retransmission, so a connection can stall for twice as long as the cut.
     limit_s = 2 * max(_VRRP_CUTS) * advert_s + 4
     period_s = math.ceil((limit_s + 2) / advert_s) * advert_s
     steps = [

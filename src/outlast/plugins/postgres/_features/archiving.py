@@ -80,7 +80,7 @@ async def before_faults(primary: PrimarySession) -> FeatureState | None:
     elif first.is_idle:
         return None
     elif first.failing:
-        # Blame no node yet, because the next attempt may succeed.
+        # Report the failure without attributing it to a node, because the next attempt may succeed.
         return replace(_troubled(primary, first), node="")
     return await _awaited(primary, since_ns, failures_max=first.failures)
 

@@ -109,7 +109,8 @@ def _manager(draft: Draft) -> FactEvidence:
     if at is None:
         return FactEvidence(Basis.UNKNOWN, reason="not specified in any file")
     if any(kind == draft.system for kind, _ in draft.services.values()):
-        return FactEvidence(Basis.READ, at)  # the proxy is the manager
+        # The files define a proxy service that is itself the cluster manager, such as Pgpool-II.
+        return FactEvidence(Basis.READ, at)
     return FactEvidence(Basis.ASSUMED, at, "the closest match; use --system to choose another")
 
 

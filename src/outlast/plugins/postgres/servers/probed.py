@@ -53,7 +53,8 @@ _NOT_STREAMED: Final = ("maintenance", "in archive recovery")
 _WATCH_EVERY_S: Final = 0.05
 """The poll interval of ``_next_change``.
 
-It is short, because a session may replace the watched query with another within a fraction of a second.
+It is short, because the poll watches for a statement that the cluster manager runs in each loop. The manager's session
+may move on to another statement within a fraction of a second.
 """
 
 

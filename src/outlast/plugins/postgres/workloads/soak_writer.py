@@ -116,9 +116,9 @@ class SoakWriterWorkload(SqlWorkload):
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield inserts and updates.
 
-        The batches are assigned to the clients in round-robin order. The worker also has one extra process ID,
-        under which it records the operations that no client was free to send. Its inserts get numbers that no real
-        row has.
+        The batches are assigned to the clients in round-robin order. The worker also has one extra process ID, which
+        stands for the operations that no client was free to send. The inserts of that extra process get numbers that
+        no real row has.
         """
         turn = process - options.first_process
         batch = turn + 1
