@@ -1,4 +1,7 @@
-"""Assigns IP addresses and published ports to a cluster's hosts, always the same for the same cluster file."""
+"""Assigns IP addresses and published ports to a cluster's hosts.
+
+The same cluster file always gives the same assignment.
+"""
 
 from __future__ import annotations
 

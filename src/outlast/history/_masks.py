@@ -1,6 +1,6 @@
 """Selects a history's operations by function name, such as ``read``.
 
-Reports use this to count only the real work of a user's program, and to count it only once.
+Reports use this to leave out records that are not database operations, and operations that were recorded twice.
 """
 
 from __future__ import annotations

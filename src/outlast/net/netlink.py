@@ -1,7 +1,7 @@
 """A minimal, synchronous netlink client. Errors from the kernel are raised as OSError.
 
-It works on raw bytes and has no event loop: a ruleset must be sent as one atomic batch, and a packet queue
-must handle tens of thousands of packets per second. Requests for links and addresses are in rtnetlink.py.
+The client works on raw bytes and has no event loop, because it must send a ruleset as one atomic batch and handle tens
+of thousands of queued packets per second. Requests for links and addresses are in rtnetlink.py.
 
 Sources: netlink(7), linux/netfilter/nfnetlink.h.
 """

@@ -20,8 +20,8 @@ class PostgresqlVersion:
 
     Attributes:
         ran: The version that ran at the end, such as ``17.10``.
-        wanted: The cluster's ``production_version``. If that is not set, it is the cluster's ``version``,
-            except in a drill that upgraded the cluster.
+        wanted: The cluster's ``production_version``. If that is not set, this field is the cluster's ``version``,
+            or None if the drill upgraded the cluster.
         upgraded_from: The version at the start of a drill that upgraded the cluster.
     """
 

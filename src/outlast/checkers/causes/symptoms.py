@@ -23,9 +23,9 @@ from outlast.units import NS_PER_S
 PROBE_DELAY_NS: Final = 3 * NS_PER_S // 2
 """The longest time that a probe takes to notice that a server has stopped responding."""
 SLOW_ROUTE_NS: Final = 2 * NS_PER_S
-"""The minimum delay, from a primary being ready until the outage ends, for the clients' route to count as slow.
+"""The minimum delay for which the clients' route to the primary, such as a proxy, counts as slow.
 
-The route is how clients find the primary, such as through a proxy. The delay must also be at least a third of the
+The delay runs from when a primary is ready until the outage ends. The delay must also be at least a third of the
 outage, unless a failover happened and the outage never ended.
 """
 
@@ -117,8 +117,8 @@ def _named_window(finding: Finding, history: History) -> tuple[int, int] | None:
 def _outage_window(finding: Finding, history: History) -> tuple[int, int] | None:
     """Return the period that a finding names, or else the longest gap between acknowledgements.
 
-    The result is None if that gap is shorter than a second, or accounts for less than half of the failed
-    operations. If the run had only one kind of fault, the failures in all gaps of a second or more count.
+    Return None if that gap is shorter than a second, or contains fewer than half of the failed operations. If the run
+    had only one kind of fault, the failures in every gap of a second or more count towards that half.
     """
     if (named := _named_window(finding, history)) is not None:
         return named
@@ -257,8 +257,8 @@ def _named_nodes(finding: Finding, history: History) -> list[str]:
 def _about_node(kind: SymptomKind, node: str, finding: Finding, history: History) -> Symptom:
     """Return a symptom for the period in which a node should have been following the primary.
 
-    The period is limited in this way because earlier events are not the cause of the node's lag. For stale reads,
-    the symptom gets the label ``standby`` if every probe until the end of the period saw the node as a standby.
+    Events before that period are left out, because they did not cause the node's lag. For stale reads, the symptom gets
+    the label ``standby`` if every probe until the end of the period saw the node as a standby.
     """
     start_ns = first_fault_ns(history)
     if kind == "stale-reads" or finding.name == "replay_lag":
@@ -312,8 +312,9 @@ def _about_writes(kind: SymptomKind, finding: Finding, history: History) -> list
             facts.add("old-primary-returned")
     symptom = replace(symptom, node=ops.node_name(first) or symptom.node, facts=frozenset(facts))
     for stale in stale_promotions(history):
-        # A write on the promoted node itself counts too. That node's new timeline can have the same number as the
-        # timeline that it missed, so the number does not tell the two apart.
+        # In a split brain, the stale promotion also explains a later write on the promoted node itself. That node's new
+        # timeline can have the same number as the timeline that it missed, so the write can appear to be on the missed
+        # timeline.
         is_own_write = kind == "two-writers" and stale.node == symptom.node
         if stale.reached < timeline and (at_ns < stale.at_ns or is_own_write):
             return [_with_stale_node(replace(symptom, end_ns=stale.at_ns), stale)]

@@ -80,7 +80,8 @@ class SplitBrain:
         value = _covered_ns(spans) / NS_PER_S
         between = _between(history, acks, unnamed)
         counts = {"two_writers": len(late), "same_timeline": len(shared), "between": len(between)}
-        # With a coarse clock, a write can appear to take no time, so any late ack violates a limit of 0.
+        # With a coarse clock, a late write can appear to take no time, and ``value`` is then 0. A limit of 0 must still
+        # fail, so the late acks are tested too.
         failed = value > self.limit or shared or between or (len(late) and not self.limit)
         evidence = [Evidence(message, ops_) for message, ops_ in (*shared, *between[:EVIDENCE_MAX])]
         for index, other in zip(late[:EVIDENCE_MAX].tolist(), newer[:EVIDENCE_MAX].tolist(), strict=True):

@@ -39,7 +39,10 @@ _SHOWN: Final = (
 _ELLE_NAMES: Final = {"edn": "jepsen-edn", "set-full": "set"}
 """Maps elle-cli's names of formats and models to Outlast's."""
 _ELLE_INVARIANTS: Final = ("set", "counter")
-"""The models for which elle-cli checks only invariants, so ``--elle-cli`` does not require real-time order for them."""
+"""The models for which elle-cli checks only invariants, and not the real-time order of operations.
+
+To match elle-cli, ``--elle-cli`` checks these models at the level ``serializable`` by default.
+"""
 _ELLE_WORDS: Final = {Verdict.PASS: "true", Verdict.FAIL: "false"}
 _ELLE_FAILED, _ELLE_BROKEN = 1, 255
 

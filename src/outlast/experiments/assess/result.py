@@ -364,7 +364,8 @@ def _does_no_harm(cases: Sequence[FailureCase]) -> bool:
 def _causes_left(cases: Sequence[FailureCase]) -> set[tuple[FindingKind, tuple[str, ...]]]:
     """Return the kind and the causes of each finding that still occurs with the proposed change.
 
-    If one failure passed with the change while another still shows the same cause, the first passed only by luck.
+    The report offers no remedy for a finding with such a kind and causes, even if the finding's own failure scenario
+    passed with the change. Another scenario still shows the same cause, so that pass was luck.
     """
     left = (finding for last in rounds_of(cases)[-1:] for finding in failing(list(last.cases.values())))
     return {(finding.kind, rules) for finding in left if (rules := finding.worst.found[finding.kind].rules)}
@@ -390,7 +391,10 @@ def _remaining(findings: Sequence[Confirmed], advice: ReportAdvice) -> Iterator[
 
 
 def differences_of(known: Sequence[LabDifference], runs: Sequence[RunOutcome]) -> tuple[LabDifference, ...]:
-    """Return the known differences from the user's files, plus those that the runs found, such as another version."""
+    """Return how the labs differ from the user's files.
+
+    The result has the ``known`` differences, followed by those that the runs found, such as a different version.
+    """
     texts = {(difference.yours, difference.lab) for difference in known}
     found = (
         difference

@@ -29,7 +29,10 @@ from outlast.timeout_scaling import scaled, scaled_deadline_ns
 
 LAB_LABEL: Final = "org.outlast.lab"
 FOLDER_LABEL: Final = "org.outlast.folder"
-"""The label that holds the lab's directory, because labs in different state directories can share a name."""
+"""The label that holds the lab's directory.
+
+The name alone does not identify a lab, because labs in different state directories can share a name.
+"""
 
 HEALTH: Final = {"interval": 15 * 10**9, "timeout": 5 * 10**9, "retries": 2, "start_period": 60 * 10**9}
 """Docker's health check settings, with times in nanoseconds. Each check uses about 75 ms of CPU time."""
@@ -160,8 +163,8 @@ async def make(plan: ContainerPlan) -> str:
                 tmpfs={"/run": "mode=0755,exec", "/tmp": "mode=1777,exec"},
                 shm_size="1g",
                 cap_add=["NET_ADMIN"],
-                # PostgreSQL refuses to run as root, so it gets its own user namespace. Docker's default
-                # seccomp profile forbids creating one.
+                # PostgreSQL refuses to run as root, so it runs as another user in its own user namespace. Docker's
+                # default seccomp profile forbids creating a user namespace.
                 security_opt=["seccomp=unconfined"],
             ),
             networking_config=daemon.create_networking_config(

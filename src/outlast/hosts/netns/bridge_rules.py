@@ -54,7 +54,9 @@ class BridgeRules(RuleTable):
             self._tell_kernel()
         if old is not None:
             self._unbundled.discard(old)
-            os.close(old.process)  # Close the old pidfd last, so that the new pidfd gets a different number.
+            # Close the old pidfd last. Otherwise the new pidfd could reuse its number, and the old host's number
+            # would refer to the new host.
+            os.close(old.process)
 
     def _tell_kernel(self) -> None:
         """Update the kernel's configuration to match the current rules.

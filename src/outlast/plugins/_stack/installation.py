@@ -254,7 +254,8 @@ class Installation:
     async def _restore_files(self, host: StackHost) -> bool:
         """Copy the user's files into a node's new data and configuration directories, and reload PostgreSQL.
 
-        The files were kept elsewhere while Patroni initialised the node. Return whether the node has any such files.
+        The files waited in staging directories while Patroni initialised the node. Return whether there were any files
+        to copy.
         """
         data = self._cluster.facts["hosts"][host.name]["data"]
         patroni = next(
@@ -370,8 +371,8 @@ class Installation:
                 return f"PostgreSQL is not running on {host.name}"
         cluster = self._cluster
         awaits_sync = cluster.spec.sync != "off" and len(self._nodes) > 1
-        # Patroni takes two cycles of its main loop to choose a synchronous standby. Until then, it is enough to poll
-        # the primary instead of every node.
+        # Patroni takes two cycles of its main loop to choose a synchronous standby. While the primary reports every
+        # standby as asynchronous, the cluster is not ready, so the other nodes need not be polled.
         if awaits_sync and (first := (await cluster.sighting(cluster.spec.nodes[0])).survey):
             states = [standby.sync for standby in first.standbys if standby.state == "streaming"]
             if states == ["async"] * (len(self._nodes) - 1):

@@ -35,8 +35,8 @@ WHOLE_TIMEOUT_S: Final = 120.0
 SETTLED_S: Final = 5.0
 """How long the same set of servers must stay healthy before the cluster counts as started.
 
-More servers may yet appear, because a standby that is still waiting in its startup script cannot be told from an
-unrelated container.
+This wait gives further servers time to appear. Outlast cannot count the servers in advance, because a standby that is
+still waiting in its startup script looks like an unrelated container.
 """
 
 

@@ -47,9 +47,12 @@ def renamed_pods(
 ) -> WrongTargetError | None:
     """Return an error if the nodes' pods were replaced by pods with other names, otherwise None.
 
-    The cluster's label selector may also match pods that are not replacements, so these are ignored: the pods of
-    Jobs (such as backups), Outlast's own relay pods, and ``bystanders``. The latter are the names of other pods
-    that already existed alongside all of the nodes' pods.
+    The cluster's label selector may also match the pods of Jobs (such as backups) and Outlast's own relay pods. Those
+    pods do not count as replacements.
+
+    Args:
+        bystanders: The names of other pods that do not count, because they existed while all of the nodes' pods were
+            still there.
     """
     known = {node.host for node in attached.nodes}
     servers = {

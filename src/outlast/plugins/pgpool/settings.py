@@ -235,7 +235,8 @@ def parameters(spec: ClusterSpec) -> dict[str, str]:
         "load_balance_mode": "on",
         "statement_level_load_balance": "on",
         "log_min_messages": "log",
-        # Keep Pgpool-II's default period. A primary that dies during this replication check stalls the failover.
+        # This is Pgpool-II's default period for its replication check. The check has a known weakness: if the primary
+        # dies during it, the failover stalls.
         "sr_check_period": "10",
         "sr_check_user": SUPERUSER,
         "sr_check_database": "postgres",
@@ -321,7 +322,10 @@ def conf_text(lines: Mapping[str, str]) -> str:
 
 
 def command_script(folder: Path, *words: str) -> str:
-    """Return a script that runs ``command.py`` for a host's directory, with ``words`` before its own arguments."""
+    """Return a shell script that runs ``command.py``.
+
+    ``command.py`` receives the host's directory, then ``words``, and then the arguments that were passed to the script.
+    """
     argv = (sys.executable, "-m", "outlast.plugins.pgpool.command", str(folder), *words)
     return f'#!/bin/sh\nexec {shlex.join(argv)} "$@"\n'
 

@@ -142,9 +142,9 @@ class PostgresSystem(System[ClusterT]):
         return {}
 
     def program_defaults(self) -> ProgramDefaults:
-        """Return the real programs' defaults for the keys where a lab uses a different default.
+        """Return the defaults of the programs themselves, such as PostgreSQL, for keys where a lab's default differs.
 
-        An import applies these defaults unless one of the user's files sets the key.
+        When Outlast imports the user's configuration, it applies these defaults to the keys that no file sets.
         """
         reason = "PostgreSQL's default"
         return {

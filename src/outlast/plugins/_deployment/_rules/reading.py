@@ -130,6 +130,9 @@ NO_MANAGER: Final = ReviewRule(
 
 @NO_MANAGER
 def check_manager(deployment: Deployment) -> Iterator[Problem]:
-    """Report that no host has a cluster manager's configuration, because a review without findings would mislead."""
+    """Report that no host has a cluster manager's configuration.
+
+    Without this report, the user could mistake a review that had little to check for a clean result.
+    """
     if deployment.stack.hosts and not any(map(deployment.configured, ("patroni", "repmgrd", "pgpool"))):
         yield Problem(FileSetting("", deployment.stack.origin))

@@ -1,7 +1,8 @@
 """Partitions and black holes on an attached cluster: one nftables table on each target, and nothing on its peers.
 
-To verify the fault, connections from the target to its peers that worked just before must now get no response. These
-test connections use only the cluster's own ports, because firewalls may block all others.
+To verify the fault, Outlast connects from the target to its peers before and after the injection. The connections that
+worked before must get no response afterwards. These test connections use only the cluster's own ports, because
+firewalls may block all others.
 """
 
 from __future__ import annotations

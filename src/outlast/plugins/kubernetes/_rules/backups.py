@@ -104,7 +104,10 @@ NO_BASE_BACKUP: Final = ReviewRule(
 @NO_BASE_BACKUP
 @ManifestCheck
 def check_schedule(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report a WAL archive without scheduled base backups. A replica cluster relies on its source, so is skipped."""
+    """Report a WAL archive without scheduled base backups.
+
+    A replica cluster is skipped, because it relies on the backups of its source.
+    """
     if (at := cluster.unscheduled_archive) is None or cluster.is_replica:
         return
     words = {}

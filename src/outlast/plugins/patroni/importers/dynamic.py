@@ -210,8 +210,11 @@ def timing(walk: Walk, settings: Mapped, *path: str) -> None:
 def _spell_out_earlier_timing(draft: Draft, runs: Mapping[str, int]) -> bool:
     """Return whether a file that was imported earlier set timeouts that differ from those in ``runs``.
 
-    If so, the earlier ttl, loop_wait and retry_timeout are all recorded explicitly, even those that were left at
-    their defaults. The import then detects the conflict when the caller records the new values.
+    If so, also record the earlier file's ttl, loop_wait and retry_timeout, even those that it left at their defaults.
+    The import detects a conflict only between recorded values, and the caller records the new values next.
+
+    Args:
+        runs: The timeouts that Patroni would use with the current file.
     """
     taken = {key: draft.settings.get(("patroni", key)) for key in DEFAULT_TIMING}
     source = next(filter(None, (*taken.values(), draft.settings.get(("profile",)))), None)

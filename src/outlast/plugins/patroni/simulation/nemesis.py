@@ -133,7 +133,7 @@ class VirtualNemesis:
     def _aim(self, step: PlannedInjection, rng: random.Random) -> tuple[str, ...]:
         """Wait until the step's target, such as ``primary``, matches some hosts, and return them.
 
-        If an earlier repetition of the same step is still waiting for its target, this step waits for it first.
+        If an earlier repetition of the same step is still waiting for a target, that repetition goes first.
         """
         deadline = min(self._end, self._clock.now + self._promised_s + FAILOVER_GRACE_S)
         while any(is_repeat_of(step, earlier) for earlier in self._aiming):

@@ -118,7 +118,7 @@ class CommitWatch:
     async def measure(self, history: History) -> Measured:
         """Decode all of the copied WAL.
 
-        If the data was not read back after the run, every commit counts as having survived.
+        If the run has no final read of the cluster's data, no commit is reported as lost.
         """
         gaps = list(self._gaps(history))
         if history.final is not None and (trouble := await self._refresh(history.final.primary)):

@@ -375,8 +375,8 @@ class SqlWorker:
     def _send_waiting(self, client: SqlClient, due_ns: int) -> None:
         """Send an operation.
 
-        If the client had to reconnect first, the recorded start is backdated to when it would otherwise have been
-        ready, but to no earlier than ``due_ns``. The latency thus includes the wait for a connection, but not the
+        If the client had to reconnect first, the recorded start is backdated to when the client began to wait for a
+        connection, but to no earlier than ``due_ns``. The latency thus includes the wait for a connection, but not the
         worker's own scheduling delays.
         """
         now = now_ns()

@@ -36,7 +36,8 @@ def server_parameters(spec: ClusterSpec) -> dict[str, str]:
         "unix_socket_directories": SOCKET_DIR,
         "log_line_prefix": "%m [%p] ",
         "log_checkpoints": "off",
-        # A standby whose slot does not exist on the primary yet retries after this interval. The default is 5 s.
+        # A standby whose slot does not exist on the primary yet retries after this interval. The default of 5 s would
+        # delay the start of replication.
         "wal_retrieve_retry_interval": "500ms",
         "fsync": "on" if spec.fsync else "off",
         **tls_parameters(spec),
@@ -52,7 +53,10 @@ def server_parameters(spec: ClusterSpec) -> dict[str, str]:
 
 
 def tls_parameters(spec: ClusterSpec) -> dict[str, str]:
-    """Return the parameters that enable TLS, if it is on. Paths are relative, so they stay valid in a base backup."""
+    """Return the parameters that enable TLS, if it is on.
+
+    The paths are relative to the data directory, so they stay valid when a base backup copies them to another host.
+    """
     if not spec.tls:
         return {}
     own = f"../{certificates.POSTGRES_PEM}"

@@ -130,8 +130,9 @@ class Director(RunDriver):
         is_guarded = isinstance(cluster, GuardsFaults)
         self._targets = (ANY_STANDBY,) * len(targets) if is_guarded else targets
         drill = soak_drill(self._times, self._targets, self._request.drill_overrides)
-        # Check the timeline only on a cluster that restricts faults. Elsewhere the check would wrongly reject a
-        # failover to a read-only node, although the soak makes such a node eligible before promoting it.
+        # Validate the drill's steps in advance only on a cluster that restricts faults. On other clusters, the
+        # validation would reject a failover to a read-only node. That failover is valid, because the soak makes the
+        # node eligible before promoting it.
         prepared = prepare_drill(plan_drill(drill, cluster.spec), cluster, check_timeline=is_guarded)
         if isinstance(cluster, ConfinesLoad):
             await cluster.prepare_load()  # Report a missing privilege as an error, not as a failed soak.
@@ -247,8 +248,8 @@ class Director(RunDriver):
     async def _last_look(self) -> None:
         """Compare the nodes once more after the writes have stopped, and report the result only if there is a problem.
 
-        The standard read of all data at the end of a run detects the same problems, but cannot identify the rows on
-        a damaged page.
+        Every run also ends with a read of all data, which detects the same problems. This comparison is still needed,
+        because that read cannot identify the rows on a damaged page.
         """
         at_s = self._elapsed_s()
         try:

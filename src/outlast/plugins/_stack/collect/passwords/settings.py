@@ -26,7 +26,10 @@ _NAME_AND_SIGN: Final = re.compile(
 _ASKS_FOR_PASSWORD: Final = re.compile(
     r"\b(?:psql|pg_\w+|pcp_\w+|(?:create|drop|vacuum)(?:db|user)|mysql\w*)\s"
 )
-"""Matches the programs that prompt for a password when given ``--password``, so the next word is not a password."""
+"""Matches the programs that prompt for a password when given ``--password``.
+
+For these programs, the option takes no value, so the word after it is not a password.
+"""
 _MAX_INNER_NAMES: Final = 30
 """How many ``name=value`` pairs nested in one value are fully examined.
 
@@ -147,7 +150,8 @@ def _is_assignment(file: SourceFile, match: re.Match[str], kind: NameKind) -> bo
         return is_option or before.endswith(('environ.get("', "environ.get('", 'getenv("', "getenv('"))
     if before.endswith(("$", "${")):
         return sign in (":-", ":=", "=") and before.endswith("{")
-    if sign == ":" and not file.text.startswith(("'", '"'), start):  # usually a URL, a path or host:port
+    # A colon with neither a space nor a quote after it is usually part of a URL, a path or host:port.
+    if sign == ":" and not file.text.startswith(("'", '"'), start):
         return kind is NameKind.SECRET and not before.endswith("/") and not file.text.startswith("/", start)
     return True
 

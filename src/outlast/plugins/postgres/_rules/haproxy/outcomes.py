@@ -37,7 +37,10 @@ def in_each_outcome(check: HaproxyCheck) -> Callable[[Deployment], Iterator[Prob
 
 
 def for_each_haproxy(check: HaproxyCheck) -> Callable[[Deployment], Iterator[Problem]]:
-    """Like ``in_each_outcome``, but skip a configuration with a syntax error, whose other findings would mislead."""
+    """Like ``in_each_outcome``, but skip a configuration that has a syntax error.
+
+    Further findings about such a configuration would mislead.
+    """
 
     @wraps(check)
     def if_readable(haproxy: HaproxyConfig, deployment: Deployment) -> Iterable[Problem]:

@@ -35,9 +35,10 @@ from outlast.units import format_lsn, parse_lsn
 from outlast.workloads.config import WorkerConfig
 
 SUBSCRIPTION: Final = "outlast_cdc"
-# The id column is not unique, so that a duplicate reaches the checker instead of stopping the apply worker. While
-# the worker applies a transaction, its replication origin is at the end of the previous transaction, so a row's
-# commit position is the next row's origin_lsn.
+# The id column is not unique, so that a duplicate reaches the checker instead of stopping the apply worker. The
+# origin_lsn column records the progress of the replication origin. While the worker applies a transaction, that
+# progress is still at the end of the previous transaction. A row's commit position is therefore the next row's
+# origin_lsn.
 _TABLE: Final = """
 CREATE TABLE outlast_cdc (
     id bigint, arrival bigserial PRIMARY KEY, origin_lsn pg_lsn DEFAULT pg_replication_origin_session_progress(false)
@@ -112,7 +113,7 @@ class CdcSubscriber(CdcFollower):
         return end_lsn
 
     def _disable(self) -> None:
-        """Stop the apply worker, so that no row of this session arrives during the next session.
+        """Stop the apply worker, so that no row from this connection to a primary is attributed to the next one.
 
         Raises TimeoutError.
         """
