@@ -59,8 +59,8 @@ class LimitDefinition:
         needs_servers: True if the limit applies only to database servers, False if it applies only to members of
             a consensus group, and None if it applies to both.
         rank: The sort order in listings, lowest first.
-        zero_means_none: Whether a limit of 0 means that the counted event must not happen at all. As an ordinary
-            minimum, 0 would allow any number.
+        zero_means_none: Whether a limit of 0 means that the counted event must not happen at all. Without this flag,
+            a minimum of 0 would allow any count.
     """
 
     name: str
@@ -141,9 +141,9 @@ class Slowed(Enum):
     EVENTS = auto()
     """The check detects an event that a single delay can cause, such as a promotion.
 
-    Overload can explain such a failure in only two cases: the check waits for a node to recover
-    (``CheckDefinition.awaited``), or its ``symptom`` is ``failover``. For other events, there is nothing to compare
-    the measured delays with.
+    Outlast blames a failed check of this kind on overload in only two cases: the check waits for a node to recover
+    (``CheckDefinition.awaited``), or its ``symptom`` is ``failover``. For other events, Outlast has no duration to
+    compare with the measured delays.
     """
     WAITS = auto()
     """The check covers steps that Outlast waits for. Outlast extends their timeouts on a slow machine."""
@@ -157,8 +157,8 @@ class CheckDefinition:
         name: The check's name in the plugin's ``checks`` and in a workload's ``checkers``.
         make: The function that creates the checker, or None for a finding that the run produces itself.
         limit: The key under a drill's ``checks`` that the check enforces.
-        suits: For a workload that does not list this check, returns whether the check should run anyway when the
-            drill sets its limit.
+        suits: A function that returns whether the check can run on a workload that does not list the check. Such a
+            workload is checked only if the drill sets the check's limit.
         own_ops: Whether the check reads only its own workload's operations, so that other workloads can share the
             drill.
         finding: The name of the checker's findings, if that differs from ``name``.

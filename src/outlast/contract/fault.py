@@ -91,8 +91,8 @@ class FaultContract(LabContract):
     async def _inject_and_heal(self, fault: Fault, cluster: Cluster) -> None:
         targets = await self._targets(fault, cluster)
         params = with_defaults(fault, self.params)
-        # Inject with a copy of the fault. Healing then cannot rely on state in the fault's attributes, which
-        # would also be missing if another process healed it.
+        # Another process may have to heal the fault, so healing must not rely on state in the fault object. To
+        # test that, inject with a copy of the object.
         injector = copy.deepcopy(fault)
         entry = await journal.inject(injector, cluster, targets, params, random.Random(_SEED))
         try:

@@ -106,10 +106,11 @@ def read_ops(folder: Path) -> Ops:
 
 
 def read_new(path: Path, batches: int = 0) -> tuple[Ops, int]:
-    """Return one worker's operations, except those in its first ``batches`` Arrow batches, and its batch count.
+    """Return one worker's new operations, and the number of Arrow batches that the worker has written.
 
-    To follow a growing recording, pass the returned count to the next call. Operations that are not yet in a
-    batch are then returned again. Otherwise, this behaves like ``read_ops``, and also raises HistoryError.
+    The operations in the first ``batches`` batches are skipped. To follow a growing recording, pass the returned
+    count to the next call. That call repeats any operations that were not yet in a batch. Open operations and
+    errors are handled as in ``read_ops``.
 
     Args:
         path: The directory of one recording.
@@ -221,8 +222,8 @@ def _filled(half: Half) -> int:
     """Return how many rows of a buffer half are in use, without touching the memory pages of most unused rows."""
     count = 256
     while True:
-        # Rows are filled in order, and the writer sets a row's invoke_ns last. So the first row in which it is 0 is
-        # the first free row.
+        # Rows are filled in order, and the writer sets a row's invoke_ns last. The first row whose invoke_ns is 0
+        # is therefore the first free row.
         free = np.flatnonzero(half.rows["invoke_ns"][:count] == 0)
         if len(free) or count >= len(half.rows):
             return int(free[0]) if len(free) else len(half.rows)

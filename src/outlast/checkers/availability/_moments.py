@@ -14,8 +14,8 @@ _SLOW_HEALING_NS: Final = 500_000_000
 def held_until_ns(fault: FaultRecord) -> int | None:
     """Return when a fault ended by itself or was healed, or None if it never ended.
 
-    If the healing took more than 0.5 s, return when it began. Such a slow healing goes on to start, rewind or
-    reattach a server, and that work counts as recovery, not as part of the fault.
+    If the healing took more than 0.5 s, return when the healing began. A slow healing also starts, rewinds or
+    reattaches a server. That work counts as recovery, not as part of the fault.
     """
     if fault.ended_ns is None and fault.healed_ns is not None and fault.healing_ns is not None:
         is_slow = fault.healed_ns - fault.healing_ns > _SLOW_HEALING_NS

@@ -43,9 +43,10 @@ _SLICE_STEPS = 20_000
 
 
 _EXPLAINED_OPS = 20_000
-"""The most operations that an object may have for the checker to search for a better explanation of a violation.
+"""The size limit, in operations, for the search that explains a violation.
 
-This applies to violations that one of the polynomial-time tests has already found.
+After a polynomial-time test finds a violation, a short search tries to explain it better. The checker skips that
+search if the object has more operations than this.
 """
 
 _EXPLAIN_STEPS = 200
@@ -66,7 +67,7 @@ Each entry holds the algorithm's name for messages, and a function that starts i
 _HARD_STEPS = 5
 """How slow the general search must be before the alternative algorithm in ``RIVALS`` is started.
 
-The unit is search steps per operation that the search has managed to put in order.
+The alternative starts once the search has averaged this many steps for each operation that it has ordered.
 """
 
 

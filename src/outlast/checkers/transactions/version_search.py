@@ -8,8 +8,8 @@ saturation pass takes O(reads · transactions / 64) time, and the branching is e
 
 Serializability requires that the dependencies have no cycle. Snapshot isolation allows a cycle only if it has two
 consecutive anti-dependencies (edges from a reader to the writer of a later version). To model that, each
-transaction gets a second node in the graph. Anti-dependencies on the transaction lead to that node, and no
-anti-dependency leaves it, so a path cannot follow two of them in a row.
+transaction gets a second node in the graph. Every anti-dependency ends at the writer's second node. No
+anti-dependency starts at a second node, so a path cannot follow two anti-dependencies in a row.
 
 Sources: Papadimitriou, "The Serializability of Concurrent Database Updates" (JACM 1979), polygraphs; Biswas
 and Enea, "On the Complexity of Checking Transactional Consistency" (OOPSLA 2019); Cerone and Gotsman,
@@ -124,7 +124,8 @@ class VersionSearch:
                 return None
             self.branches += 1
             read, other = choice
-            first = other < read.writer  # Try the order of invocation first.
+            # Transactions are numbered in the order of their invocation. Try that order first.
+            first = other < read.writer
             waiting.append((order.copy(), read, other, not first))
             while not (self._put(order, read, other, before=first) and self._saturate(order)):
                 if not waiting:

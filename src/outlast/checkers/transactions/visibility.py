@@ -205,7 +205,7 @@ def check_visibility(
         anomaly = "no-causal-order"
         seen = (reads.writer < nobody) & (reads.writer != reads.reader)
         clocks = sessions.clocks(_joined([sessions.order, (reads.writer[seen], reads.reader[seen])]))
-        # Without clocks, the known edges already have a cycle, which is reported below.
+        # `clocks` is None if the session order and the reads already form a cycle. `_circles` reports that cycle.
         if clocks is not None:
             drawn += _seen(sessions, reads, clocks)
     return _told(finding, level, anomaly, _circles(txns, reads, known, drawn, anomaly))

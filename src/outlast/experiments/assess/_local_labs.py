@@ -49,7 +49,7 @@ CORES: Final = {
 START_CORES: Final = 0.55
 """The idle CPU capacity, in cores, that one more lab needs in order to start.
 
-If this much is measured to be idle, the lab may start even though the reservations in ``CORES`` cover all cores.
+If Outlast measures this much idle capacity, a lab may start even if the running labs have reserved every core.
 """
 WINDOW_S: Final = 3.0
 SATURATED_CORES: Final = 0.2
@@ -146,8 +146,8 @@ class LocalLabs:
             # Also hold back a core for a run that started too recently to show in the measured load.
             idle -= needs_core + (time.monotonic() < run.started_s + WINDOW_S)
         room = room_for(phases, self._cores, _capacity.free_bytes(), idle)
-        # A spare lab (one that was kept after its run) is already running, so each one allows another drill to
-        # start.
+        # A spare lab is one that was kept after its run. The next drill reuses or replaces a spare lab, so each
+        # spare lab makes room for one drill.
         return len(phases) + max(room, len(self._spares))
 
     def protect(self, drill_file: str) -> None:
@@ -231,7 +231,7 @@ class LocalLabs:
             end = await process.run(words, copy)
         finally:
             del self._runs[process.folder]
-        # Until some run has produced a report, blame errors on the cluster and not on overload.
+        # Until a run has produced a report, the cluster may simply be unable to start. Do not blame overload yet.
         if "error" not in end.document:
             self._has_started = True
         if words[0] == "drill" and end.disturbed and self._has_started:

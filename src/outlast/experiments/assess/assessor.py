@@ -145,7 +145,8 @@ async def with_programs(request: AssessmentRequest, progress: Callable[[str], No
     before_ns = now_ns()
     check_spec(spec := _on_free_ports(request.spec))
     build_folders(spec)  # raises for a --bin that does not exist
-    if request._selection.only or request._selection.accepted:  # a misspelt name must not wait for a download
+    # Check the failure names now, so that the user learns of a typo before the download and not after it.
+    if request._selection.only or request._selection.accepted:
         request._selection.check_names(_failures_in_labs(request, spec))
     await provide_programs(spec, lab_folder("assess"), progress)
     return replace(request, started_ns=request.started_ns + now_ns() - before_ns)

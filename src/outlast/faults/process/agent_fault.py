@@ -20,7 +20,7 @@ LOG: Final = "log/fault.log"
 
 
 class AgentFault(Fault):
-    """A fault that runs a helper program, its "agent", on each target until it is healed.
+    """A fault that runs a helper program, its "agent", on each target until the fault is healed.
 
     ``details["agent"]`` must hold the agent's process name, which starts with ``fault:`` and fits the
     kernel's limit of 15 characters.

@@ -217,8 +217,8 @@ class ManagerAttachment:
     ) -> None:
         """Fill ``live`` with what a lab needs to behave like the cluster. Raises OSError or psycopg.Error.
 
-        If the cluster file names no manager, this is also called on every attachment that is not a
-        ``SwitchoverAttachment``. Those must first check that their manager is present.
+        If the cluster file names no manager, Outlast calls this method on every attachment that is not a
+        ``SwitchoverAttachment``. Such an attachment must therefore first check that its manager is present.
         """
 
 

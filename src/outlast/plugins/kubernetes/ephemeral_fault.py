@@ -29,7 +29,7 @@ class EphemeralFault(Fault):
     """A fault that Outlast's helper program (the agent) injects from an ephemeral container in the target pod.
 
     Planning uses only the Kubernetes API, so a dry run adds no container. ``heal`` undoes only the faults that this
-    process injected. No other process has to, because a fault ends by itself after the agent's connection is lost.
+    process injected. If this process dies, its faults end by themselves, because their agents lose the connection.
     """
 
     def __init__(self, kind: Fault, cluster: KubernetesCluster) -> None:

@@ -63,7 +63,7 @@ def selectors(expr: str) -> tuple[Selector, ...]:
 
 
 def lacking(expr: str, is_there: Callable[[Selector], bool]) -> tuple[Selector, ...]:
-    """Return () if an expression can have a result. Otherwise, return the selectors it needs that match no series.
+    """Return the required selectors that match no series, or () if the expression can have a result.
 
     ``a or b`` needs only one of its operands, ``a unless b`` needs only ``a``, and ``absent(a)`` needs no
     series.
@@ -148,7 +148,8 @@ class _ExpressionReader:
             self._skip_to(")")
             return []
         labels_first = word in _AGGREGATIONS and (following or "").lower() in ("by", "without")
-        if word in _WORDS or labels_first:  # the argument after a label list is parsed as a separate operand
+        # In `sum by (job) (x)`, `sum` needs no series. The caller goes on to parse `(x)` as a separate operand.
+        if word in _WORDS or labels_first:
             return []
         if following == "(":
             needed = self._arguments()

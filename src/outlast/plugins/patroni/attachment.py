@@ -174,9 +174,9 @@ class PatroniManager:
 
     Args:
         urls: The REST API URL of each node.
-        system_id: The cluster's PostgreSQL system identifier, or "" during discovery. It is checked because, from
-            this machine, an address that Patroni reported may lead to a different cluster. An API that does not
-            report this identifier is not trusted, and receives neither a switchover request nor a password.
+        system_id: The cluster's PostgreSQL system identifier, or "" during discovery. An address that Patroni
+            reports may lead to a different cluster when this machine connects to it. The client therefore sends a
+            switchover request or a password only to an API that reports this identifier.
         project: The Compose project whose containers supply the password if the environment has none.
         scope: The Patroni scope (cluster name) that the API must report, or "". It distinguishes the cluster from a
             clone, which has the same system identifier.
@@ -416,7 +416,8 @@ def _describes(status: http.Answer, name: str, member: Mapping[str, object]) -> 
     """Return whether a GET /patroni response came from member ``name``, and not from another member behind a proxy."""
     if own := _own(status, "name"):
         return own == name
-    # Older versions do not report their name.
+    # Older versions of Patroni do not report the member's name, so compare roles instead. If a primary responded and
+    # the member is not the leader, the response came from another member.
     return member.get("role") in LEADERS or status.field("role") not in ("master", "primary")
 
 

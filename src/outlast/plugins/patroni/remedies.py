@@ -126,7 +126,8 @@ class PatroniRemedies(RemedyCatalog):
         if rewind:
             yield together(*rewind)
         if "rewind-failed" in self.symptom.causes and self._amount("wal_keep_size", "0", "MB") < 2**30:
-            yield together(*rewind, self._keep_wal())  # pg_rewind reads back to the last common checkpoint
+            # Keep more WAL, because pg_rewind needs all WAL since the last checkpoint that both nodes share.
+            yield together(*rewind, self._keep_wal())
         if set(self.symptom.causes) != {"rewind-failed"}:
             return
         clone = Remedy(
@@ -210,8 +211,9 @@ class PatroniRemedies(RemedyCatalog):
             return
         loop_wait = max(1, min(now.loop_wait, int(target_s / 10)))
         longest = int(target_s - loop_wait - settings.FAILOVER_MARGIN_S)
-        # If the watchdog reset the host of etcd's leader, the new etcd leader renewed Patroni's leader key. The
-        # outage then lasts twice the ttl, minus the watchdog's margin, so the ttl must be about half as long.
+        # The watchdog reset a host that also ran etcd's leader, shortly before Patroni's leader key expired. The new
+        # etcd leader renewed the key's lease, so the standbys waited a second ttl. The outage is therefore twice the
+        # ttl minus the watchdog's margin, and the ttl must be about half as long.
         if self.is_caused_by(_RENEWED_KEY):
             longest = (longest + settings.WATCHDOG_MARGIN_S - ELECTION_S) // 2
         for ttl, wait in ((max(FASTEST.ttl, min(now.ttl, longest)), loop_wait), (FASTEST.ttl, 1)):
@@ -239,7 +241,8 @@ class PatroniRemedies(RemedyCatalog):
         watchdog.
         """
         if any(entry.params.get("kind") == "replication-only" for entry in self.faults()):
-            yield from self.shorter_sender_timeout()  # the standby's member key does not expire
+            # The standby still reaches the DCS, so its member key does not expire. Try wal_sender_timeout first.
+            yield from self.shorter_sender_timeout()
         yield from self.faster_failover()
         yield from self.shorter_sender_timeout()
 

@@ -88,7 +88,8 @@ class PatroniApi:
                 user=self.login,
                 context=self.tls,
             )
-        except ssl.SSLError:  # SSLCertVerificationError is also a ValueError
+        # SSLCertVerificationError is also a ValueError. Re-raise it here, so that the next clause does not convert it.
+        except ssl.SSLError:
             raise
         except ValueError as error:
             raise ConnectionError(str(error)) from error

@@ -44,7 +44,8 @@ def config_coverage(spec: ClusterSpec) -> Coverage:
         f"pgpool.{name}": "this setting applies only to labs" for name in _COMMANDS if name in PGPOOL.of(spec)
     }
     only_numbers = all(node.tags.keys() <= {"node_id"} for node in spec.nodes)
-    roles = [ROLES] if spec.primary() == spec.nodes[0] else []  # pgpool.conf does not name the primary
+    # pgpool.conf does not name the primary, so the roles count as exported only if the first node is the primary.
+    roles = [ROLES] if spec.primary() == spec.nodes[0] else []
     return Coverage((*roles, PRIORITIES, "profile", "pgpool", *([TAGS] if only_numbers else [])), gaps)
 
 

@@ -241,17 +241,20 @@ class RemedyCatalog:
         yield from self.unblocked_replay()
         keeps_primary = self.hits_standby() and not self.is_caused_by("proxy-", "pooler-")
         route = [] if keeps_primary else list(self.faster_route())
-        # A client with no timeouts hangs until the proxy closes its connection.
+        # A workload may override its clients' timeouts. A client with no timeout hangs until the proxy closes its
+        # connection, so first try to make HAProxy close it.
         if any(load.timeouts for load in self.symptom.drill.workloads()):
             yield from (remedy for remedy in route if "haproxy.shutdown_sessions" in remedy.settings)
             if (self.symptom.outage_s or math.inf) > self.symptom.drill.duration_s - START_S:
-                return  # the clients hung for longer than any failover takes
+                # The clients hung until the drill ended, so a faster failover would not help.
+                return
         if route and self.is_caused_by("proxy-", "pooler-"):
             yield together(*route)
         timeouts = self.faster_failover() if self._waited_for_timeouts() else ()
         speedups = self.faster_standby_loss() if self.hits_standby() else timeouts
         for faster in speedups:
-            # target_s() assumes fast HAProxy checks, so do not offer shorter timeouts alone if the checks are slow.
+            # The shorter timeouts assume fast HAProxy health checks (see target_s). If `route` has to speed up those
+            # checks, offer the timeouts only together with `route`.
             if not any("haproxy.inter" in remedy.settings for remedy in route):
                 yield faster
             if route:
@@ -352,9 +355,9 @@ class RemedyCatalog:
             yield self.parameter("fsync", "on", cost) if self.spec.fsync else Remedy({"fsync": True}, cost)
 
     def _against_stalls(self) -> Iterator[Remedy]:
-        """Yield a shorter ``wal_sender_timeout`` to go with turning synchronous replication on, if one is needed.
+        """Yield a shorter ``wal_sender_timeout`` if the current one is too long for synchronous replication.
 
-        Commits would otherwise wait for a dead synchronous standby for most of the RTO, or longer.
+        Commits can wait this long for a dead synchronous standby, so the timeout must be well below the RTO.
         """
         timeout_s = self._amount("wal_sender_timeout", "60s", "ms") / 1000 or math.inf
         if self.symptom.rto_s and timeout_s > 0.8 * self.symptom.rto_s:
@@ -439,7 +442,7 @@ class RemedyCatalog:
         return (self.spec.client_route if route == "entry" else route) in PROXIES
 
     def target_s(self) -> float | None:
-        """Return how many seconds the manager's failover may take for clients to recover within the RTO.
+        """Return the longest failover time, in seconds, that still lets clients recover within the RTO.
 
         The result is None if no RTO is set.
         """

@@ -104,11 +104,10 @@ def _belong_together(larger: Group, smaller: Group, backends: Collection[frozens
 
 
 def _fit_in_project(larger: Group, smaller: Group) -> bool:
-    """Return whether two groups of nodes are one cluster, given that they are deployed together.
+    """Return whether two groups of nodes in the same project are one cluster.
 
-    That means that they are in one Compose project, or in one directory that has a subdirectory for each host.
-
-    They are assumed to be, unless their DCS hosts, ports or node identities conflict.
+    A project is a Compose project, or a directory that has a subdirectory for each host. The groups count as one
+    cluster unless their DCS hosts, ports or node identities conflict.
     """
     if larger[0].file.kind != "repmgr":
         return len(smaller) == 1 or not _have_other_stores(larger, smaller)
@@ -120,8 +119,8 @@ def _fit_in_project(larger: Group, smaller: Group) -> bool:
 def _are_one_pgpool(first: Group, second: Group) -> bool:
     """Return whether two groups of Pgpool-II files belong to one cluster.
 
-    The instances of one cluster all have a copy of the same file, so the contents do not identify them. The groups
-    count as one cluster if their files have related paths and share a backend host.
+    Every instance in a cluster has a copy of the same file, so a file's contents do not identify an instance. The
+    groups count as one cluster if their files have related paths and share a backend host.
     """
     left, right = first[0], second[0]
     depth = shared_depth(left.directory, right.directory)
@@ -166,7 +165,7 @@ def _are_apart(first: Group, second: Group) -> bool:
     if all(environments) and environments[0] != environments[1]:
         return True
     projects = [{member.project for member in group} for group in (first, second)]
-    # Each host may have a Compose project of its own.
+    # Different projects do not separate the groups if every node has its own, as with one Compose file per host.
     has_one_each = all(
         len(own - {""}) == len(group) for own, group in zip(projects, (first, second), strict=True)
     )
@@ -285,7 +284,10 @@ def _hosts(group: Group) -> frozenset[str]:
 
 
 def _stores(group: Group) -> frozenset[str]:
-    """Return a group's DCS hosts. A node that names only its own host is skipped, as that identifies no DCS."""
+    """Return a group's DCS hosts.
+
+    A node is skipped if its only DCS host is its own host, because that does not show which DCS cluster it uses.
+    """
     return frozenset().union(*(member.stores for member in group if member.stores - member.hosts))
 
 

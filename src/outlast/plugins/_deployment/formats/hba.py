@@ -165,8 +165,8 @@ def _is_name(name: str, wanted: str) -> bool | None:
         return None
     if not name.startswith("/"):
         return wanted == name.strip('"')
-    # Evaluate only the syntax that PostgreSQL and Python interpret alike, and no repeated groups, which can
-    # be slow.
+    # Evaluate the pattern only if PostgreSQL and Python interpret its syntax alike. Skip patterns with repeated
+    # groups, because matching those can be slow.
     is_plain = re.fullmatch(r"(?:[\w^$.|()\[\]{},*+?-]|\\[dw.])*", name[1:]) and "[[" not in name
     if not is_plain or re.search(r"\)[*+{]|\(\?", name) or len(re.findall("[*+?{]", name)) > _REPEATS_MAX:
         return None

@@ -354,9 +354,10 @@ class ServiceManager:
     async def start_enabled(self, without: Collection[str]) -> None:
         """Start the enabled services, except the units in `without`.
 
-        If ``shut_down`` was called earlier, that shutdown is cancelled first, unless the host is rebooting or
-        halting. One-shot services that have already run are skipped, except after a shutdown that is cancelled in
-        this way.
+        One-shot services that have already run are normally skipped.
+
+        If ``shut_down`` was called earlier and the host is not rebooting or halting, this method first cancels the
+        shutdown. The one-shot services then run again.
         """
         done = [
             name

@@ -190,7 +190,7 @@ class LooseSite:
             )
         if not names:
             raise file.refusal("this node has no address of its own; the lab needs one host for each node")
-        # A proxy's file may have given the name `label` another address. The node's own file takes precedence.
+        # A proxy's file may list a different address for `label`. The node's own file takes precedence.
         if addresses and label in self.stated:
             self.stated[label] = addresses[0]
         host = self.host(file, names[0], label, is_node=True)
@@ -281,7 +281,8 @@ class LooseSite:
 
     def add_virtual(self, written: str) -> None:
         """Add a virtual IP address, which may be written with a prefix length."""
-        with suppress(ValueError):  # the program that uses an invalid address reports it
+        # Ignore an invalid address here. The program that is configured with it will report the error.
+        with suppress(ValueError):
             address = IPv4Interface(written)
             self.virtual.append(str(address.ip))
             self.networks.append(address.network)

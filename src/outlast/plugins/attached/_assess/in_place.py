@@ -184,7 +184,8 @@ class InPlace(AttachedPlace):
     def _may_strand_standbys(self, failure: FailureMode) -> bool:
         """Return whether a failure could let the old primary lead again, on a timeline that the standbys cannot follow.
 
-        A WAL archive does not make this safe: the former primary may then hold the leader key although it cannot start.
+        The failure is unsafe even with a WAL archive. In that case, the old primary may hold the leader key while
+        its server cannot start.
         """
         faults = {step.fault for step in failure.drill.timeline}
         if failure.tolerated or not self._overwrites_leader_key:

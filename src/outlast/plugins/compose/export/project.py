@@ -58,7 +58,7 @@ class ExportedProject:
 
     Attributes:
         files: The content of each file, by name.
-        not_exported: For each setting that the project omits, the reason, by the setting's key.
+        not_exported: Maps the key of each omitted setting to the reason why the project omits it.
     """
 
     files: dict[str, str]

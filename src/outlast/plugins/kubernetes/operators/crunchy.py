@@ -38,7 +38,7 @@ PREFIX: Final = "postgres-operator.crunchydata.com"
 TRIGGER: Final = f"{PREFIX}/trigger-switchover"
 POLL_S: Final = 1.0
 _NOT_OURS: Final = r"[Tt]he request is invalid|rejected our request|test(ing value)? .*failed|NotFound"
-"""Matches kubectl's error if the patch that reverts Outlast's switchover request has nothing to revert.
+"""Matches the kubectl errors that mean that Outlast has no switchover request left to revert.
 
 Either the trigger annotation does not have the value that Outlast set, or the resource is gone.
 """
@@ -177,8 +177,9 @@ class CrunchyManager(ResourceManager):
         if earlier and dig(before or {}, "enabled"):
             if earlier != dig(resource, self._done_path):
                 raise ClusterError(f"the operator has not finished the switchover requested by {TRIGGER}")
-            # Remove the annotation afterwards instead of restoring its earlier value. The resource's status will
-            # then hold Outlast's value, so the operator would take the earlier value for a new switchover request.
+            # The operator starts a switchover when the annotation differs from the value in the resource's status.
+            # After this switchover, the status holds Outlast's value. Restoring the earlier annotation would start
+            # another switchover, so remove the annotation instead.
             LOG.warning("warning: the annotation %s of %s will be removed", TRIGGER, self._resource)
             earlier = None
         annotation = "/metadata/annotations/" + TRIGGER.replace("/", "~1")

@@ -107,8 +107,8 @@ def _cannot_rewind(node: PatroniNode) -> bool:
 def check_rewind_requirements(deployment: Deployment) -> Iterator[Problem]:
     """Report a node that relies on pg_rewind without ``wal_log_hints`` or data checksums.
 
-    Any node that can bootstrap may have created the cluster, so the finding is certain only if it applies to
-    all such nodes.
+    The node that creates the cluster decides whether it has checksums. That may be any node that can bootstrap, so
+    the finding is certain only if it applies to all of those nodes.
     """
     nodes = deployment.patroni.nodes
     founders = [node for node in nodes if node.local.can_bootstrap]
@@ -142,7 +142,7 @@ def check_hints(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _refused(deployment: Deployment, *names: str) -> Iterator[FileSetting]:
-    """Yield each named parameter whose value in the dynamic configuration Patroni rejects in favour of its default."""
+    """Yield the named parameters of the dynamic configuration that Patroni rejects and replaces with defaults."""
     for dynamic in deployment.patroni.reviewed_dynamics:
         for name in names:
             setting = dynamic.settings[f"postgresql.parameters.{name}"]

@@ -1,4 +1,4 @@
-"""Splits a connection string into its PostgreSQL servers, which Outlast does not run, and reads each one's state."""
+"""Reads the state of the PostgreSQL servers that a connection string names. Outlast does not run these servers."""
 
 from __future__ import annotations
 
@@ -89,7 +89,8 @@ def defaults(service: str | None = None) -> dict[str, str]:
     """Return libpq's default parameters, including those from the environment and from ``service``."""
     before = os.environ.get("PGSERVICE")
     if service is not None:
-        os.environ["PGSERVICE"] = service  # This is the only way to make libpq read the service file.
+        # get_defaults() takes no arguments, so pass the service name through the environment.
+        os.environ["PGSERVICE"] = service
     try:
         options = psycopg.pq.Conninfo.get_defaults()
     finally:

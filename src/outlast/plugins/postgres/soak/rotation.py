@@ -81,8 +81,8 @@ class Rotation:
         started = now_ns()
 
         def record(led_ns: int | None, healed: int | None, bit: bool, evidence: str) -> FaultRecord:
-            # The record's injection times are both the moment of the request. The time from the request to the
-            # promotion is stored separately, as ``promoted_s``.
+            # Record the time of the request as both the start and the end of the injection. ``promoted_s`` holds
+            # the time from the request to the promotion.
             led = {} if led_ns is None else {"promoted_s": round(seconds_between(started, led_ns), 3)}
             return FaultRecord(
                 FAULT, (target,), planned_ns, started, started, healed, bit, evidence, {**params, **led}
