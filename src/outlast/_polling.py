@@ -1,7 +1,7 @@
 """Lengthens the polling intervals during an assessment, when many labs share the machine.
 
-Data loss, downtime and split brain are measured by the clients, so they stay exact. Only the observed times of role
-changes and of a node's recovery become less precise.
+The workload's clients measure data loss, downtime and split brain from their own operations, so these figures stay
+exact. The observed times of role changes and of a node's recovery do come from polling, and become less precise.
 """
 
 from __future__ import annotations

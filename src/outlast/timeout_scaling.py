@@ -31,7 +31,7 @@ An event that takes longer than this multiple of its timeout is assumed never to
 PROBE_ROUNDS: Final = 3
 PROBE_STEPS: Final = 20_000
 PROBE_NS: Final = 1_500_000
-"""An upper bound, in nanoseconds, on the CPU time that the benchmark loop takes on an ordinary core from 2020.
+"""An upper bound on the benchmark loop's CPU time, in nanoseconds. It assumes an ordinary CPU core made in 2020.
 
 Measurements with CPython 3.11 to 3.13 gave 0.6 to 1.2 ms.
 """
@@ -53,9 +53,10 @@ def scaled(timeout_s: float) -> float:
 
 
 def unscaled(timeout_s: float) -> float:
-    """Return the timeout that ``scaled`` turns into exactly ``timeout_s``.
+    """Return ``timeout_s`` divided by the factor. This is the inverse of ``scaled``.
 
-    Use it to pass a limit that the user specified to a function that scales its timeout.
+    Some functions scale the timeout that they receive. Pass them a user's limit through this function, so that the
+    limit stays as specified.
     """
     return timeout_s / factor()
 
@@ -75,7 +76,7 @@ def describe() -> str:
 
 
 def _clamped(raw: float) -> float:
-    """Round a factor to one decimal and cap it at ``FACTOR_MAX``. A factor below 1.25 is noise and becomes 1."""
+    """Round a factor to one decimal and cap it at ``FACTOR_MAX``. Return 1 below 1.25, to ignore measurement noise."""
     return 1.0 if raw < 1.25 else min(FACTOR_MAX, round(raw, 1))
 
 

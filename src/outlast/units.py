@@ -55,7 +55,7 @@ def parse_duration_s(text: str | int | float) -> float:
         return float(text)
     written = text.strip()
     if re.fullmatch(_NUMBER, written):
-        return parse_duration_s(float(written))  # float() can overflow to inf
+        return parse_duration_s(float(written))  # the recursive call rejects an overflow to inf
     parts = []
     end = 0
     while (part := _DURATION_PART.match(written, end)) and part[2] != "M" and part[2].lower() in _SECONDS:
@@ -93,7 +93,7 @@ def as_number(value: object) -> object:
 def as_share(value: object) -> object:
     """Convert a percentage such as ``"99.9%"`` to a fraction, and return any other value unchanged."""
     if isinstance(value, str) and (percent := re.fullmatch(rf"({_NUMBER})\s*%", value.strip())):
-        return float(f"{percent[1]}e-2")  # in floating point, 99.9 / 100 is greater than 0.999
+        return float(f"{percent[1]}e-2")  # dividing is inexact: 99.9 / 100 > 0.999
     return value
 
 
@@ -117,7 +117,7 @@ def parse_rate_per_s(text: str | int | float) -> float:
     match = _RATE.fullmatch(text.strip())
     if match is None or float(match["number"]) <= 0:
         raise ValueError(f"{_short(text)} is not a rate; write 500/s, 600/m or a number per second")
-    return parse_rate_per_s(float(match["number"]) / _SECONDS[match["unit"] or "s"])  # may be inf
+    return parse_rate_per_s(float(match["number"]) / _SECONDS[match["unit"] or "s"])  # rejects inf
 
 
 def parse_lsn(text: str) -> Lsn:

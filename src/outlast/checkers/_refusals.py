@@ -1,4 +1,4 @@
-"""Decides whether a check failed because the server rejected clients, and not because the machine was overloaded.
+"""Tells apart two causes of a failed check: a server that rejects clients, and an overloaded machine.
 
 An overloaded machine delays an answer, but does not refuse a login.
 """

@@ -1,4 +1,4 @@
-"""The differences between a lab and the files that it was imported from, and their wording in reports."""
+"""Records how a lab differs from the user's imported files, and describes these differences for reports."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ ACCEPT_OPTION: Final = "--accept-differences"
 ENTIRE_FILE: Final = "this configuration"
 """The value of ``LabDifference.yours`` when a difference does not concern a particular setting."""
 LAB_GAP: Final = "lab_gap"
-"""A key in a run's notes. Its value names what the lab lacked although the user's files need it, such as a script."""
+"""A key in a run's notes. The value names something that the user's files need and the lab lacked, such as a script."""
 FAILING_ARCHIVER: Final = "archive_command keeps failing in the lab"
 """The value of ``LabDifference.yours`` if the user's ``archive_command`` fails in the lab.
 
@@ -32,8 +32,8 @@ SIMULATED_OPERATOR: Final = (
 )
 """The assumption that an assessment records if Outlast had to act as the operator of a cluster without failover.
 
-Like a difference between the lab and the user's files that can change the result, this assumption rules out a pass
-unless the user accepts the differences.
+The assumption counts as a decisive ``LabDifference``: the assessment cannot pass unless the user accepts the
+differences.
 """
 _PLACES_MAX: Final = 3
 

@@ -1,4 +1,4 @@
-"""Observations of what a user's program does besides committing, to compare its activity before and after a fault."""
+"""Records what a user's program does besides committing. Checks compare this activity before and after a fault."""
 
 from __future__ import annotations
 
@@ -29,8 +29,7 @@ class ProgramPart:
         name: What the activity concerns: a process, a table (optionally with the kind of change), LISTEN
             channels, or advisory lock keys.
         times_ns: When the activity was seen. Some kinds of activity, such as processes, are observed by counting
-            them. For those, only the samples whose count was at about its level from before the fault, or higher,
-            are included.
+            them. For those, a sample is included only if its count is close to ``count`` or above it.
         count: For an activity that is observed by counting, the count before the fault. Otherwise 0.
     """
 
@@ -65,7 +64,7 @@ class ErrorSeries:
 
     Attributes:
         samples: The number of log polls, taken a second apart, that contained the error.
-        over_ns: The time at which the error had been absent for long enough to count as having stopped.
+        over_ns: When the series counts as ended. This is ``until_ns`` plus the longest gap that the series allows.
     """
 
     REPEATED: ClassVar[int] = 3
@@ -84,7 +83,7 @@ class ErrorSeries:
 
 @dataclass(frozen=True, slots=True)
 class SteadyState:
-    """The observed regular activity of one user's program, before and after the faults.
+    """The regular activity of a single user program, as observed before and after the faults.
 
     Attributes:
         since_ns: When the program had finished its start-up and begun its regular work.

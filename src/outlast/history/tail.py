@@ -138,7 +138,7 @@ class Tail:
     halves: tuple[Half, Half]
 
     def generations(self) -> tuple[int, int, int]:
-        """Return three sequence numbers: that of the newest buffer half counted in ``totals``, then each half's own."""
+        """Return the generations of the newest half counted in ``totals``, of half 0 and of half 1."""
         return int(self.sealed[0]), int(self.halves[0].state[0]), int(self.halves[1].state[0])
 
     def seal(self, generation: int, outcomes: npt.NDArray[np.int64], last_ack_ns: int) -> None:

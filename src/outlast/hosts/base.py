@@ -36,7 +36,7 @@ class ProcessInfo:
 
     Attributes:
         state: The state letter from proc_pid_stat(5), such as Z for a zombie.
-        title: The process title in which PostgreSQL shows its current activity. Empty for other processes.
+        title: The title of a PostgreSQL process, which shows its current activity. Empty for other processes.
     """
 
     pid: int
@@ -164,7 +164,7 @@ class Memory(Protocol):
     """A memory limit for selected programs on a host. The kernel's OOM killer enforces it."""
 
     async def limit(self, pids: Sequence[int], limit_bytes: int) -> None:
-        """Limit the additional memory that these processes and their future children may allocate in total.
+        """Give these processes and their future children one shared limit on the memory that they allocate from now on.
 
         A later call adds more processes to the same group, and sets its limit again. Raises HostError.
         """

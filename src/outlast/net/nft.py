@@ -93,12 +93,12 @@ def new_chain(
 def new_set(
     family: int, table: str, name: str, elements: Sequence[bytes], number_in_batch: int
 ) -> list[NetlinkMessage]:
-    """Return the messages that create a set of byte strings, which must all have the same length."""
+    """Return the messages that create a set. The elements are byte strings, and must all have the same length."""
     width = len(elements[0])
     head = text(1, table) + text(2, name)
     body = head + number(3, 0) + number(4, 0) + number(5, width) + number(10, number_in_batch)
     made = [NetlinkMessage(_SUBSYSTEM, _NEWSET, family, body, NLM_F_CREATE)]
-    for start in range(0, len(elements), 1000):  # an attribute is at most 64 KiB long
+    for start in range(0, len(elements), 1000):  # 1000 elements fit in one attribute (at most 64 KiB)
         some = (
             nested(_LIST_ELEMENT, nested(1, attribute(1, element)))
             for element in elements[start : start + 1000]
@@ -145,8 +145,8 @@ def address_is(address: str, *, source: bool) -> list[Expression]:
 def header_has(address: str, *, source: bool) -> list[Expression]:
     """Match a source or destination IP address, without checking the packet's IP version.
 
-    Use this in a table that sees only one IP version. In such a table, a version check would make nft 1.0.6
-    abort whenever it lists the machine's rules.
+    Use this in a table that sees only one IP version. If a rule in such a table checks the version, nft 1.0.6
+    aborts whenever someone lists the machine's rules.
     """
     packed = ipaddress.ip_address(address).packed
     offset = 12 if len(packed) == 4 else 8

@@ -11,9 +11,9 @@ When Outlast owns the bridge, there are three kinds of table:
 - A queue table, at the prerouting hook in a host's namespace, diverts packets to one queue, which delays or
   corrupts them.
 
-The bridge table applies automatically to a host that is powered on again, whereas the port and queue tables
-are recreated for that host. All three identify a host by its MAC address, so a rule also covers a virtual IP
-for as long as the host holds it.
+When a host is powered on again, its port and queue tables are recreated. The bridge table still applies.
+All three kinds identify a host by its MAC address, not by its IP address. A rule therefore also covers any
+virtual IP that the host currently holds.
 
 When Outlast cannot filter on the bridge, each host has these tables in its own namespace instead of the
 bridge and port tables:
@@ -74,7 +74,7 @@ def with_netem(rules: Sequence[Rule]) -> list[Rule]:
 
     A packet can pass through only one tc traffic class, so only one rule on each link can use tc. A bandwidth limit
     has priority. If the link has none, the first delay that netem can produce uses tc. All other delays use
-    NFQUEUE, so that the delays on a link add up.
+    NFQUEUE. A packet passes through both NFQUEUE and tc, so the delays on a link add up.
     """
     taken = {pair for rule in rules if rule.conditions.rate_kbit for pair in pairs(rule)}
     chosen = []
@@ -123,9 +123,10 @@ def damaged_queue(rule: Rule) -> int:
 
 
 def counts_packets(rule: Rule) -> bool:
-    """Return whether a rule works correctly only on packets of their real size.
+    """Return whether a rule needs to see individual packets.
 
-    This matters because a virtual link normally merges packets into GSO packets of up to 64 KiB.
+    A virtual link normally merges packets into GSO packets of up to 64 KiB. A rule would treat each merged packet as
+    a single packet.
     """
     wanted = rule.conditions
     shares = wanted.loss_percent, wanted.duplicate_percent, wanted.corrupt_percent
@@ -136,9 +137,9 @@ def bridge_table(rules: Sequence[Rule], ports: Mapping[str, int] | None = None) 
     """Return the batch that replaces the bridge table, or removes it if no rule needs it.
 
     Args:
-        ports: The interface index of each powered-on host's bridge port, by the host's address. A partition needs
-            these to block multicast frames, such as VRRP advertisements. The destination MAC address of such a
-            frame identifies no host.
+        ports: The interface index of each powered-on host's bridge port, by the host's address. A multicast frame,
+            such as a VRRP advertisement, has a destination MAC address that identifies no host. A partition
+            therefore blocks such frames by bridge port.
     """
     table = _Table(nft.FAMILY_BRIDGE, by_mac=True)
     table.chain(_CHAIN, nft.HOOK_FORWARD, 0)

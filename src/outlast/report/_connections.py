@@ -51,8 +51,8 @@ def is_about_connections(check: Mapping[str, Any]) -> bool:
 def downtime_s(report: Mapping[str, Any]) -> float | None:
     """Return the downtime that was checked against the limit, from a run's JSON.
 
-    A run can measure downtime for clients that open new connections, and for the workload's clients. The first is
-    returned if a check was based on it, and otherwise the second.
+    This is ``connect_outage_s``, the downtime for new connections, if a check used that figure. Otherwise it is
+    ``outage_s``, the downtime for the workload's clients.
     """
     key = "connect_outage_s" if any(map(is_about_connections, report["checks"])) else "outage_s"
     seconds: float | None = report.get(key)

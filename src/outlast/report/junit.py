@@ -1,4 +1,6 @@
-"""Renders runs as JUnit XML for CI servers: a test suite per drill, with a case per check and one for the verdict.
+"""Renders runs as JUnit XML for CI servers.
+
+Each drill is a test suite. The suite has one test case for each check, and one more for the overall verdict.
 
 A failed check is a <failure>. An unknown or invalid check is an <error>, because it proves nothing about the
 database. The schema is Jenkins's, https://github.com/jenkinsci/xunit-plugin (junit-10.xsd). Times are in UTC,

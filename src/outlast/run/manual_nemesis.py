@@ -27,9 +27,10 @@ class ManualNemesis:
         self.begun = asyncio.Event()
         self.ending = asyncio.Event()
         self.operator_acted: Callable[[str], None] | None = None
-        """A callback for each action that Outlast takes in place of a human operator, if there is no cluster manager.
+        """A callback that receives each action of the simulated operator.
 
-        This class does not start that simulated operator. The caller must do so.
+        In a cluster without a manager, Outlast can act in place of a human operator. This class does not start that
+        simulation, so the caller must start it.
         """
 
     @property

@@ -1,7 +1,7 @@
 """Watches one lab for the web UI. It polls the roles three times a second, and the statistics once a second.
 
 One connection to each node is kept open. The full cluster view, which includes the cluster manager's state and
-the DCS members, costs more. It is therefore read only every few seconds, and whenever a role changes.
+the DCS members, costs more to read. The watcher reads that view only every few seconds, and whenever a role changes.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ FIGURES_EVERY: Final = 3
 LOCK_S: Final = 0.5
 SLOW_S: Final = 10.0
 UNWHOLE_S: Final = 1.0
-"""The polling interval while the cluster is starting or unhealthy. It is short so that recovery shows promptly."""
+"""How often the full cluster view is read while the cluster is starting or unhealthy, to show a recovery promptly."""
 
 SOON_S: Final = 0.3
 LOOK_TIMEOUT_S: Final = 1.0
@@ -85,8 +85,8 @@ class LabWatch:
         self.figures.extend(points)
         self.events.extend(events)
         live = read_live(labs_folder() / self.name) if points else None
-        # The recorded log entries already include this run's start. Put the run in the snapshot, so that its start
-        # is not logged again.
+        # A run's start is logged when the run first appears in a snapshot. The recorded entries already include this
+        # run's start, so put the run in the initial snapshot to avoid a duplicate.
         if live is not None and (live.is_running or live.verdict):
             self.scene = replace(self.scene, run=live)
         self._send("history", {"figures": list(self.figures), "events": list(self.events)})
@@ -256,7 +256,7 @@ class LabWatch:
     @staticmethod
     async def _links(cluster: Cluster) -> tuple[LinkSnapshot, ...]:
         if lookup.is_attached(cluster.lab.name):
-            # On an attached cluster, only the command that set the packet filters knows about them.
+            # An attached cluster's link faults are known only to the command that set the packet filters.
             return ()
         with contextlib.suppress(NotImplementedError):
             rules = [rule for rule in await cluster.lab.net.active() if not rule.permanent]

@@ -11,7 +11,7 @@ from outlast.history.history import History
 from outlast.units import NS_PER_S
 
 FRESH_NS = 3 * NS_PER_S
-"""How recently before a fault a standby must have responded to count as a candidate for the promotion that follows.
+"""The maximum age of a standby's last response when a fault begins. A standby with an older one is not a candidate.
 
 A standby that responded after the fault began counts too.
 """

@@ -19,7 +19,8 @@ WIRES: Final = "net_"
 HELD_S: Final = "held_s"
 """The key in the evidence details for how long an overlapping fault kept the node from rejoining.
 
-If that time alone exceeds the limit, the failure is not blamed on an overloaded machine.
+If that time alone exceeds the limit, the check would fail on an idle machine too. The failure is then not blamed on
+overload.
 """
 HELP_SHOWN: Final = 4
 _REJOIN_ACTIONS: Final = ("start", "rejoin", "attach", "follow_script", "lease")
@@ -219,7 +220,7 @@ def _seconds(history: History, fault: FaultRecord, node: str) -> float | None:
 
 
 def _held_s(history: History, fault: FaultRecord, node: str, seconds: float | None) -> float:
-    """Return for how much of a node's rejoin time an overlapping fault kept it out of the cluster.
+    """Return the part of a node's rejoin time, in seconds, during which an overlapping fault kept the node out.
 
     An overlapping fault counts only if the node rejoined after that fault had ended.
     """

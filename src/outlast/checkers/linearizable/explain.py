@@ -1,4 +1,4 @@
-"""Explains why an object is not linearizable, with its longest linearizable prefix and the operation that ends it."""
+"""Explains why an object is not linearizable: shows the longest linearizable prefix and the operation that fails."""
 
 from __future__ import annotations
 

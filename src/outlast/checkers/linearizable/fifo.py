@@ -58,7 +58,7 @@ def _due(stays: Stays) -> I64:
 
 
 def _wrong_order(stays: Stays, due: I64) -> Violation | None:
-    """Return a violation if an element was overtaken: an element that was enqueued after it was dequeued before it."""
+    """Return a violation if an element A was enqueued before an element B, but B was dequeued before A."""
     wrong = np.flatnonzero((stays.out >= 0) & (due < stays.out_begin))
     return (
         _overtaken(stays, int(wrong[np.argmin(due[wrong])]), due, "was dequeued later")
@@ -94,8 +94,9 @@ def _in_time(stays: Stays, wanted: I64, key: I64) -> I64:
 def _short(stays: Stays, due: I64, missing: Mask) -> I64:
     """Return the elements that must have left the queue, although no dequeue can have removed them.
 
-    No acknowledged dequeue returned a ``missing`` element. If it had to be gone by its ``due`` time, it needs its
-    own dequeue with an unknown outcome that began before that time.
+    An element is ``missing`` if no acknowledged dequeue returned it. Only a dequeue with an unknown outcome can have
+    removed such an element, and that dequeue must have begun before the element's ``due`` time. One dequeue can
+    account for only one element.
     """
     key = stays.ops.key[stays.into]
     late = np.flatnonzero(missing & (due < stays.ops.last[key]))

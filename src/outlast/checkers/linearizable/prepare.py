@@ -22,7 +22,7 @@ from outlast.history.op import I64, NONE, Mask, Ops, Outcome
 from outlast.history.values import Atom, freeze
 
 UNOBSERVED: Final = Atom("a value that is never read")
-"""The value that replaces the written value of an unacknowledged write if no operation ever observes that value.
+"""The placeholder for a value that an unacknowledged write wrote and that no operation observed.
 
 A value is observed if a read returns it or a compare-and-set expects it.
 """
@@ -100,7 +100,8 @@ class Automaton:
 def _size(state: Hashable) -> int:
     """Estimate the size of a state in bytes.
 
-    The items are assumed to be shared with other states, except for the (key, value) tuples in a frozenset.
+    The items are not counted, because other states are assumed to share them. The exception is a frozenset, whose
+    (key, value) tuples are counted.
     """
     own = sys.getsizeof(state)
     return own + 72 * len(state) if isinstance(state, frozenset) else own
@@ -242,7 +243,10 @@ def crashed_classes(crashed: Any) -> list[Crashed]:
 
 
 def _groups(keys: I64, chosen: Mask) -> list[tuple[int, I64]]:
-    """Group the chosen operations by key, as (key, indices). Small groups come first, to decide cheap objects early."""
+    """Group the chosen operations by key, as (key, indices).
+
+    Small groups come first, because their searches are cheap and give an early result.
+    """
     members = np.flatnonzero(chosen)
     if not len(members):
         return []
@@ -274,7 +278,8 @@ def _encode(model: Model, ops: Ops, happened: Mask) -> tuple[I64, list[Call]]:
             local.append(_intern(model, ops.f_names[f], None if number == NONE else number, None, seen))
         codes[plain] = np.array(local, dtype=np.int64)[inverse]
     if model.name in ("queue", "stack"):
-        # A result of nil means "empty". Without a result, the removed element is unknown.
+        # An acknowledged dequeue or pop that has no value returned "empty". If the operation was not acknowledged,
+        # the removed element is unknown.
         takes = "dequeue" if model.name == "queue" else "pop"
         empty = ops.f_is(takes) & ops.outcome_is(Outcome.OK) & (ops.value == NONE) & ~has_text
         if empty.any():
@@ -292,8 +297,8 @@ def _encode(model: Model, ops: Ops, happened: Mask) -> tuple[I64, list[Call]]:
 def _owner(ops: Ops, index: int) -> Hashable:
     """Return the identity of the client that invoked an operation, for models such as locks that track an owner.
 
-    If the operation's value is a mapping, the identity is its ``client`` entry. Otherwise it is the value itself.
-    If that gives None, it is the name of the operation's process.
+    The identity is the operation's value, or the value's ``client`` entry if the value is a mapping. If this gives
+    None, the identity is the name of the operation's process.
     """
     text, number = None if ops.payload is None else ops.payload[index], int(ops.value[index])
     if text is not None:
@@ -328,10 +333,11 @@ def _pure_first(model: Model, codes: I64, calls: list[Call]) -> tuple[int, I64, 
 
 
 def _merge_unobserved(codes: I64, calls: list[Call], crashed: Mask) -> tuple[I64, list[Call]]:
-    """Give one common value to all unacknowledged writes whose values no read returns and no cas expects.
+    """Replace the values of unacknowledged writes with one common value, unless an operation observes them.
 
-    For a register, it matters only *that* such a value was written, because it can make a cas fail. The value
-    itself is irrelevant, so a million such writes of different values become one group for the search.
+    A read observes the value that it returns, and a cas observes the value that it expects. An unobserved write still
+    matters, because it can make a cas fail, but its exact value does not. With a common value, the search can treat a
+    million such writes as one group.
     """
     named: set[Hashable] = set()
     for call in calls:

@@ -86,8 +86,8 @@ def _elements(history: AppendHistory, anomalies: Anomalies) -> None:
     aborted = np.zeros(len(versions.key) + 1, dtype=np.int64)
     if len(versions.key):
         np.cumsum((versions.writer != NOBODY) & failed_mop[versions.writer], out=aborted[1:])
-    # If a read is a prefix of the version order, a running sum gives the number of aborted appends that it saw.
-    # Other reads are checked element by element.
+    # ``aborted`` is a running count of the aborted appends along the version order. For a read that is a prefix of
+    # that order, one subtraction gives the number of aborted appends. Other reads are checked element by element.
     acked = _acked(history, reads)
     seen = versions.of_read[reads]
     plain = versions.is_prefix & acked & (seen >= 0)
@@ -318,10 +318,12 @@ def _internal(history: AppendHistory, anomalies: Anomalies) -> None:
 def _needs_a_look(history: AppendHistory, order: I64, shared: Mask, suspects: I64) -> Mask:
     """Return the mask of the transactions in ``suspects`` that need a full check of their internal consistency.
 
-    ``suspects`` are the transactions that access a key more than once. Most can be cleared by list lengths alone,
-    as long as their reads are prefixes of the key's version order (the final order of its elements). Such a
-    transaction is consistent if each of its appends takes the next position in the list, and none of its reads
-    changes the list's length.
+    ``suspects`` are the transactions that access a key more than once. For most of them, the list lengths already
+    prove consistency. That is the case if all of the following hold:
+
+    - Each read is a prefix of the key's version order (the final order of the key's elements).
+    - Each append takes the next position in the list.
+    - Each read has the length that the transaction's previous access to the key left.
     """
     txns, versions, txn_of_mop = history.txns, history.versions, history.txn_of_mop
     mops = order[shared]
@@ -351,7 +353,7 @@ def _needs_a_look(history: AppendHistory, order: I64, shared: Mask, suspects: I6
 
 def _contradiction(txns: Txns, txn: int) -> tuple[int, str] | None:
     """Return (read, expected value) for the first read that contradicts its own transaction, or None."""
-    # By key: whether the entire list is known, and its known suffix.
+    # Maps each key to (whether the entire list is known, the elements that are known to end the list).
     state: dict[int, tuple[bool, list[int]]] = {}
     for mop in range(int(txns.mop_start[txn]), int(txns.mop_start[txn + 1])):
         key = int(txns.key[mop])

@@ -33,8 +33,7 @@ class OpenOrder:
         updates: A (reader, key, writer) triple for each read after which the reader itself wrote the key. There is
             at most one for each transaction and key.
         writers: For each key, the transactions that may have written it.
-        chain: The known (earlier, later) pairs of transactions, in which the later read or overwrote the
-            earlier's write.
+        chain: The pairs (A, B) of transactions for which B is known to have read or overwritten a write of A.
         seen: The transactions whose writes were read, and which therefore took effect even if they were not
             acknowledged.
     """
@@ -93,7 +92,7 @@ class OpenOrder:
             if version == ELSEWHERE or not acked[txn]:
                 continue
             key = int(txns.key[mop])
-            # Skip the transaction's own appends, to find the version that they follow.
+            # Step back past the transaction's own appends, to the last version that the transaction did not write.
             while version >= 0 and writer_txn[version] == txn:
                 version = version - 1 if version > versions.start[key] else INITIAL_VERSION
             writer = INITIAL if version == INITIAL_VERSION else int(writer_txn[version])

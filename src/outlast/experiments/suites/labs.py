@@ -47,9 +47,8 @@ class SuiteLabs:
         try:
             cluster = await inner.enter_async_context(self._request.cluster(spec, f"suite-{self._name}"[:37]))
         except UnavailableError as error:
-            # UnavailableError normally skips the test. But an existing lab (--lab) has already passed the
-            # permission check in `self.up`, so here the error means that the lab is unreachable. That must fail the
-            # test.
+            # UnavailableError normally skips the test. For an existing lab (--lab), a missing permission would have
+            # raised above, in `self.up`. So this error means that the lab is unreachable, which must fail the test.
             if is_given:
                 error.is_skippable = False
             raise

@@ -115,9 +115,10 @@ class HostControl(ABC):
     async def _expect_reset(self, host: str) -> bool:
         """Prepare the worst case for a watchdog reset of `host`. Return False if etcd's leader cannot be moved there.
 
-        The host will stay off until the fault is healed, because a quick reboot could end the outage. If the host
-        runs an etcd member, that member is made etcd's leader. The reset then forces an etcd election, which renews
-        all etcd leases, so Patroni's leader key expires later and the failover is delayed.
+        The host will stay off until the fault is healed. Otherwise it could reboot and end the outage early.
+
+        If the host runs an etcd member, that member is made etcd's leader. The reset then forces an etcd election,
+        and the election renews all leases. Patroni's leader key therefore expires later, which delays the failover.
         """
         await self.lab.hosts[host].put(STAY_OFF, b"")
         if self.dcs_program() != "etcd" or "etcd" not in self.services(host):

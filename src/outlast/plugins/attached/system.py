@@ -1,4 +1,4 @@
-"""The ``System`` plugin for attached clusters. It is left out of the list of systems, because it cannot be deployed."""
+"""The ``System`` plugin for attached clusters. Outlast cannot deploy them, so the list of systems omits this one."""
 
 from __future__ import annotations
 

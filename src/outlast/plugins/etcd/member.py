@@ -67,8 +67,8 @@ The member has no peers to wait for, so it can elect itself without the default 
 SINGLE_DCS_TIMING: Final = EtcdTiming(100, 500)
 """The timing of a single etcd member that serves as a cluster manager's DCS.
 
-It is slower than ``SINGLE_TIMING``, because frequent heartbeats would waste CPU time. The longer election does no
-harm, because it overlaps with the startup of the database servers.
+The heartbeat interval is longer than in ``SINGLE_TIMING``, because frequent heartbeats would waste CPU time. The
+election also takes longer. That does no harm, because the database servers are still starting at that time.
 """
 
 SMALL_HEAP: Final = {"GOGC": "30"}
@@ -342,7 +342,7 @@ async def delete(lab: Lab, members: Sequence[NodeSpec], key: str, timeout_s: flo
 async def leased(
     lab: Lab, members: Sequence[NodeSpec], key: str, timeout_s: float = 1.0
 ) -> tuple[str, str] | None:
-    """Return a key's value and the id of its lease; None if it is not set or has no lease. Raises ConnectionError."""
+    """Return a key's value and lease id, or None if the key is missing or has no lease. Raises ConnectionError."""
     pairs = (await _ask_any(lab, members, "range", timeout_s, key=key)).field("kvs")
     if not isinstance(pairs, list) or not pairs or not pairs[0].get("lease"):
         return None

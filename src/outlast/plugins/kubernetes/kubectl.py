@@ -135,8 +135,8 @@ class Kubectl:
         try:
             return await asyncio.shield(starting)
         except asyncio.CancelledError:
-            # On cancellation, asyncio would kill only the first process, and then wait forever on the pipes that its
-            # children hold. So stop the whole process group here.
+            # On cancellation, asyncio would kill only the process that it started. That process's children would keep
+            # the pipes open, and asyncio would wait for them forever. So stop the whole process group here.
             with contextlib.suppress(OSError):
                 await stop(await starting)
             raise

@@ -61,7 +61,8 @@ class PodFault(KubernetesFault):
         except KubectlError as error:
             if error.failure is KubectlFailure.FORBIDDEN:
                 raise
-            # A suite skips unavailable faults. Raise HostError, so that an expired token cannot make a suite pass.
+            # Raise HostError, because a suite skips a fault that raises UnavailableError. With an expired token, the
+            # suite would otherwise skip the fault and pass.
             raise HostError(error.message, hint=error.hint) from error
 
     async def prepare(
@@ -166,8 +167,9 @@ class PodEvict(PodFault):
     _cordons_first = False
     """Whether the node is cordoned before the eviction.
 
-    If so, a PodDisruptionBudget that blocks the dry run may not block the real eviction. A PostgreSQL operator
-    reacts to the cordon with a switchover, and the budget that protects the primary then no longer covers the pod.
+    A PostgreSQL operator reacts to a cordon with a switchover. The pod is then no longer the primary, so the primary's
+    PodDisruptionBudget stops covering it. The real eviction may therefore succeed even if that budget blocked the
+    dry run.
     """
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
@@ -289,7 +291,10 @@ def _keeps_data(pod: Pod) -> bool:
 
 
 async def _all(requests: Iterable[Awaitable[None]]) -> None:
-    """Await all requests and then raise the first error, so that none is in flight when the fault is healed."""
+    """Await all requests, and only then raise the first error.
+
+    This ensures that no request is still in flight when the fault is healed.
+    """
     for result in await asyncio.gather(*requests, return_exceptions=True):
         if result is not None:
             raise result

@@ -31,7 +31,7 @@ class ContainerRun:
 
 
 class PodLogs:
-    """Runs one ``kubectl logs --follow`` for each run of each database container.
+    """Runs ``kubectl logs --follow`` for each database container, and again whenever a container restarts.
 
     Args:
         kubectl: The client for the cluster's namespace.
@@ -100,7 +100,7 @@ class PodLogs:
                 yield ContainerRun(status["containerID"], pod.name, name)
 
     async def _follow(self, node: str, run: ContainerRun, file: PodLogFile) -> None:
-        """Copy a container's log, and resume it if the stream breaks while the container is the node's current one."""
+        """Copy a container's log. If the stream breaks, resume it unless the node has a newer container."""
         since = self._since
         while True:
             try:

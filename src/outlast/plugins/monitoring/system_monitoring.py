@@ -27,7 +27,7 @@ class SystemMonitoring:
 
 @runtime_checkable
 class Monitored(Protocol):
-    """The interface of a system that adds its own targets to the monitoring, beyond the PostgreSQL servers."""
+    """The interface of a system that has monitoring targets other than its PostgreSQL servers."""
 
     monitoring: SystemMonitoring
 

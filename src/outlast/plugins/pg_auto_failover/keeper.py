@@ -28,10 +28,10 @@ HINT: Final = "run `make systems` as root, or run `apt-get install postgresql-VE
 COMMAND_TIMEOUT_S: Final = 30.0
 _LIBRARY: Final = "pgautofailover"
 _UNIT: Final = f"unit/{PROCESS}"
-"""The path of the script that restarts pg_autoctl, like a systemd unit.
+"""The path of a script that stands in for a systemd unit: it restarts pg_autoctl whenever pg_autoctl exits.
 
-The script has the same name as pg_autoctl, so a fault or a shutdown that signals pg_autoctl by name also
-stops the restart loop.
+The script is also named pg_autoctl. A fault or a shutdown that signals processes by that name therefore stops the
+restart loop too.
 """
 _UNIT_SCRIPT: Final = b"""\
 #!/bin/sh
@@ -216,8 +216,8 @@ async def _make_ready(host: Host) -> None:
 async def _drop_stale_lock(host: Host) -> None:
     """Remove postmaster.pid unless the pid in it belongs to a running PostgreSQL process.
 
-    Process ids restart at each boot. A host runs so few processes that the old id is soon reused, and
-    pg_autoctl could then mistake its own process for the server.
+    A host numbers its processes from 1 again after each boot, and runs only a few. So pg_autoctl itself may get the
+    old server's pid, and would then conclude from postmaster.pid that the server is running.
     """
     lock = host.folder / "data/postmaster.pid"
     try:

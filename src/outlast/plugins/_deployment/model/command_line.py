@@ -1,4 +1,4 @@
-"""The flags and variables with which a unit starts etcd, Consul or vip-manager, each with its file and line."""
+"""Reads the flags and variables of an etcd, Consul or vip-manager unit, and records where each one is set."""
 
 from __future__ import annotations
 
@@ -14,7 +14,9 @@ from outlast.plugins._deployment.services import HostService
 
 
 class ServiceCommand:
-    """A service's command line as the user wrote it. Undefined variables and the host's name are not expanded.
+    """A service's command line as the user wrote it.
+
+    Undefined variables and systemd's hostname specifier ``%H`` are left unexpanded.
 
     Attributes:
         script: The wrapper script that starts the program, or None if the unit runs the program directly.
@@ -55,8 +57,8 @@ class ServiceCommand:
     def _runs_program(self) -> bool:
         """Return whether the unit runs the program directly.
 
-        It does not with a wrapper such as ``docker run``, whose own options can give the program further variables
-        and files.
+        The result is False for a wrapper such as ``docker run``. A wrapper's options can pass further variables and
+        files to the program.
         """
         before = [word.rpartition("/")[2] for word in self.argv]
         if self._program not in before:

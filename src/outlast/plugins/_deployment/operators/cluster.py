@@ -19,7 +19,7 @@ from outlast.plugins._deployment.operators.placement import PodSpread
 from outlast.plugins._deployment.operators.resource import ResourceValues, UnknownValueError, WrongTypeError
 
 _OPERATORS_OWN: Final = ("archive_mode", "archive_command", "restore_command", "synchronous_standby_names")
-"""Parameters that an operator sets or rejects, so that their value in a manifest does not describe the server."""
+"""Parameters that an operator sets or rejects. The server does not use the values that a manifest gives them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +69,7 @@ class WalArchive:
 
     Attributes:
         at: The setting that the user would change to move the archive.
-        place: The location as written, with any variables unexpanded. Two clusters collide if this is equal.
+        place: The location as written, with any variables unexpanded. Clusters with the same ``place`` collide.
         parts: The settings that determine the location, each as a Kubernetes resource and a path in that resource.
         is_certain: False if a Kubernetes Secret may override the location.
     """

@@ -17,7 +17,7 @@ from outlast.sdk import ConfigError
 DIFFERENCES: Final = "differences.jsonl"
 """The name of the saved file that lists how the lab differs from the user's configuration.
 
-Without this list, what the lab guessed would look like the user's own configuration in the saved directory.
+The saved directory mixes the user's settings with settings that Outlast guessed. This list tells them apart.
 """
 
 

@@ -42,7 +42,7 @@ from outlast.systems.base import OutageModel
 from outlast.systems.registry import system
 
 _NO_RESTART: Final = LabDifference(file="", yours=MANAGER_STAYS_DOWN, lab="", decisive=False)
-"""A marker in a spec's ``differences``, so that the drill that kills Patroni does not restart it after a second.
+"""A marker in a spec's ``differences``. It stops a drill from restarting Patroni one second after killing Patroni.
 
 On an attached cluster, only the user's own service unit may restart the cluster manager.
 """
@@ -181,8 +181,8 @@ class AttachedPlace:
         cluster = self.cluster()
         cluster.model = OutageModel(run.model_s, "the timeouts of the running cluster")
         cluster.sound_hosts = self._sound_hosts
-        # The cluster was described by its own configuration files. Pass on their settings and program versions,
-        # which are needed to explain a failed run.
+        # This spec was built from the user's configuration files. Copy the settings and program versions from those
+        # files to the cluster, because the explanation of a failed run needs them.
         if run.spec.system == SYSTEM:
             cluster._run_notes = {RULE_SETTINGS: dict(facts_of(run.spec)["settings"]), **cluster._run_notes}
             cluster.host_versions = stated_versions(stack_of(run.spec))

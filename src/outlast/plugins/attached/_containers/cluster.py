@@ -38,7 +38,10 @@ class ScratchCluster(AttachedCluster):
     """A cluster in containers that Outlast has started, and will remove."""
 
     sync_record_delay_s = 4.0
-    """Patroni up to 3.0 waits 2 s before it records in the DCS that a standby has become synchronous."""
+    """How long to wait, once the cluster is healthy, for Patroni to record the synchronous standby in the DCS.
+
+    Patroni up to 3.0 does so only 2 s after the standby has become synchronous.
+    """
 
     def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> None:
         self.containers = ContainerMachines(lab.folder)
@@ -64,8 +67,8 @@ class ScratchCluster(AttachedCluster):
         shutil.rmtree(self.lab.folder / "logs", ignore_errors=True)
         async with session(self, faults=False):
             yield
-            # If no standby is healthy, delete the note that makes the session drop the workload's schema. The drop
-            # might wait for a synchronous standby, and a copy in this state is replaced anyway.
+            # The session drops the workload's schema if SCHEMA_NOTE exists. Without a healthy standby, that drop
+            # might block on synchronous replication. Skip the drop then: an unhealthy copy is replaced anyway.
             if not any(node.healthy and node.role is Role.STANDBY for node in (await self.view()).nodes):
                 (self.lab.folder / SCHEMA_NOTE).unlink(missing_ok=True)
 

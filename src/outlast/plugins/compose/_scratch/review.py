@@ -23,7 +23,7 @@ _STAND_INS: Final = {
 
 
 def in_project(item: ReviewItem, top: Path, sources: ProjectSources) -> ReviewItem:
-    """Return a review finding with its location changed to the line of the user's Compose project that it came from.
+    """Return a copy of a review finding that points to the corresponding line in the user's Compose project.
 
     If that line is not known, the location is CONTAINER:/PATH. For a file that Outlast generated, it is a phrase
     such as "the command of db1".

@@ -156,7 +156,7 @@ class ScratchCopy:
         return released
 
     async def _attach(self, manifest: UserManifest) -> None:
-        """Attach to the copy as the database's owner, so that the settings of that role and database apply."""
+        """Attach to the copy as the application database's owner, so that per-role and per-database settings apply."""
         name = manifest.cluster.name
         options = {**self._options, "secret": f"{name}-app"}
         if pooler := manifest.write_pooler:
@@ -166,7 +166,7 @@ class ScratchCopy:
         await self._grant_monitoring(name, found.user)
         spec = replace(
             found,
-            limits=SafetyLimits(nodes=len(found.nodes)),  # instances may share a node
+            limits=SafetyLimits(nodes=len(found.nodes)),  # one drain may stop every instance
             kubernetes=replace(found.kubernetes, drain_may_affect=("*",)),
         )
         cluster = await attach(spec, ["load", ALL_FAULTS, *self._grants])

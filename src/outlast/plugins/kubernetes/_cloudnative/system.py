@@ -25,7 +25,7 @@ _NO_LAB: Final = "CloudNativePG runs only in Kubernetes; use outlast assess FILE
 
 
 class UnstartedCluster:
-    """A placeholder cluster that only reports how long a failover may take with the user's settings.
+    """A placeholder for a cluster. Its purpose is to report how long a failover may take with the user's settings.
 
     No drill runs on it. Drills attach to the real cluster in Kubernetes instead.
     """

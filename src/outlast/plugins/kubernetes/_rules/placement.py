@@ -86,7 +86,7 @@ def check_any_spread(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_required_spread(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report anti-affinity that is preferred but not required, which is the default of every operator but Zalando."""
+    """Report anti-affinity that is only preferred. The supported operators default to this, except Zalando's."""
     if not cluster.has_standbys:
         return
     spread = cluster.spread
@@ -151,7 +151,10 @@ def check_budget(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_drain(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report a disruption budget that allows no eviction, which is CloudNativePG's default for a single instance."""
+    """Report a disruption budget that allows no eviction.
+
+    By default, CloudNativePG creates such a budget for a cluster with a single instance.
+    """
     if (at := cluster.blocking_budget) is not None:
         yield Problem(at)
 

@@ -1,6 +1,7 @@
 """Reads the PostgreSQL logs to find errors that the user's program gets only after a fault.
 
-If every query of a process fails, its connection still looks busy. Only the logs show that it does no work.
+A process whose queries all fail keeps sending queries, so its connection looks busy. The errors in the logs show
+that the process does no useful work.
 """
 
 from __future__ import annotations
@@ -26,8 +27,8 @@ _LEEWAY_NS: Final = 2 * NS_PER_S
 _ENTRY: Final = re.compile(r"\b(ERROR|STATEMENT|FATAL|WARNING|LOG|CONTEXT(?=:.* at RAISE)):  (.*(?:\n\t.*)*)")
 """Matches the log entries that are needed to pair an ERROR with the STATEMENT that follows it.
 
-It also matches the CONTEXT line of a RAISE. That line then separates the ERROR from its STATEMENT, so an error that
-the program's own SQL function raises is ignored.
+An ERROR counts only if the next match is its STATEMENT. The pattern also matches the CONTEXT line of a RAISE, which
+comes between the two. Errors that the program's own SQL functions raise are therefore ignored.
 """
 _VALUES: Final = re.compile(r'"[^"]*"|\d+')
 _NOT_THE_PROGRAMS: Final = re.compile(

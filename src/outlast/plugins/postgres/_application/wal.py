@@ -17,7 +17,7 @@ Relation = tuple[int, int]
 Change = tuple[str, Relation]
 """A change to a relation's rows: the operation ("insert", "update" or "delete") and the relation."""
 MESSAGES: Final = -1
-"""A fake file number, so that a transactional logical decoding message can be recorded as a write to a table."""
+"""The file number of an imaginary table. A transactional logical decoding message counts as an insert into it."""
 
 _PAGE: Final = struct.Struct("=HHIQI")
 _RECORD: Final = struct.Struct("=II8xBB6x")

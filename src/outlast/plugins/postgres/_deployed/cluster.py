@@ -30,9 +30,9 @@ from outlast.plugins.postgres.servers._standby_names import standby_names
 class DeployedCluster:
     """The cluster that the user's deployment files describe, expressed as ``ClusterSpec`` objects.
 
-    An assessment reads the specs to choose the failures to test and the fixes to suggest. They hold only what it
-    needs for that, and no lab runs them. Their values are the deployment's effective settings, clamped to what a
-    cluster file accepts. The subclass for each cluster manager adds that manager's settings.
+    An assessment reads these specs to choose the failures to test and the fixes to suggest. No lab runs the specs, so
+    they hold only the settings that this choice needs. Each value is the deployment's effective setting, clamped to
+    the range that a cluster file accepts. Each cluster manager has a subclass, which adds the manager's settings.
 
     Args:
         system: The name of the cluster manager.

@@ -1,6 +1,6 @@
-"""Checks the user's SQL files that are to be loaded into a lab, before the lab starts.
+"""Checks the user's SQL files before a lab starts and loads them.
 
-It rejects statements that cannot be loaded, and finds the PostgreSQL extensions that the files create.
+The check rejects statements that cannot be loaded, and finds the PostgreSQL extensions that the files create.
 """
 
 from __future__ import annotations

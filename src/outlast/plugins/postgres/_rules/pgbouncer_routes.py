@@ -1,6 +1,6 @@
 """Review rules for connections through PgBouncer.
 
-A problem is an error only if it stops the writes that HAProxy sends through PgBouncer from reaching a node.
+A problem is an error only if HAProxy sends writes through PgBouncer, and the problem keeps them from reaching a node.
 """
 
 from __future__ import annotations
@@ -40,9 +40,10 @@ def _is_placed(pooler: PgbouncerConfig, deployment: Deployment) -> bool:
 
 
 def _write_address(pooler: PgbouncerConfig, deployment: Deployment) -> str:
-    """Return the address at which HAProxy connects to ``pooler`` to send writes to the node on the pooler's host.
+    """Return the address that HAProxy uses for ``pooler``.
 
-    Return "" if the files do not show for certain that HAProxy does so.
+    Return "" unless the files show for certain that HAProxy sends writes through the pooler to the node on the
+    pooler's host.
     """
     if not pooler.is_complete:
         return ""
@@ -198,8 +199,9 @@ def check_fixed_hosts(deployment: Deployment) -> Iterator[Problem]:
 def check_ports(deployment: Deployment) -> Iterator[Problem]:
     """Report a database entry for localhost whose port is not that of the local node or HAProxy.
 
-    Unless the user gave a directory of files for each host, a proxy that is not in the reviewed files may listen on
-    that port. The problem can then be certain only if some PgBouncer connects directly to its node's port.
+    That port may belong to a proxy that is missing from the reviewed files. The problem is therefore certain only if
+    such a proxy is unlikely: the user gave a directory of files for each host, or some PgBouncer entry uses its local
+    node's port directly.
     """
     poolers = _readable_poolers(deployment)
     shows_all = deployment.stack.is_by_host or any(_uses_node_port(pooler, deployment) for pooler in poolers)

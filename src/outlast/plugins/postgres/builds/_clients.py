@@ -34,8 +34,8 @@ def client_bin_dir(cluster: Cluster, version: str | None = None) -> Path | None:
         build = lab_build(cluster.lab)
         return build.bin_dir if build else None
     major = (version or "").partition(".")[0]
-    # Prefer a build of the same major version only if it has TLS, which production may require. Otherwise, use
-    # psql and pgbench from PATH if both are there.
+    # Production servers may require TLS. The first choice is therefore a build that has both TLS and the servers'
+    # major version. The second choice is psql and pgbench from PATH.
     if matching := [build for build in installed() if build.is_version(major) and build.has_tls]:
         return matching[0].bin_dir
     if shutil.which("psql") and shutil.which("pgbench"):

@@ -24,9 +24,10 @@ _EVENT: Final = re.compile(r"(invoke|ok|fail|info)\s+([0-9]{1,18})(?:\s+(.*))?")
 
 
 class LineRecorder:
-    """Parses a program's output lines, and records the operation attempts that they report in the history.
+    """Parses a program's output lines, and adds the reported operation attempts to the history.
 
-    Each attempt in flight is recorded under one of the recorder's first ``OPEN_MAX`` client numbers.
+    The recorder tracks one open operation for each client number. So each attempt borrows a free number below
+    ``OPEN_MAX``, and returns the number when the attempt ends.
 
     Args:
         function: The recorder's numeric code for the operation name under which the attempts are recorded.
@@ -42,8 +43,8 @@ class LineRecorder:
     def record(self, line: str) -> bool:
         """Record a line; return False if it neither begins an attempt nor ends an attempt in flight. O(1).
 
-        An attempt ends with an unknown outcome if the program retries it without reporting its outcome. So does the
-        oldest attempt in flight, if a new one would exceed ``OPEN_MAX``.
+        If the program retries an attempt without reporting its outcome, that attempt ends with an unknown outcome. If
+        a new attempt begins while ``OPEN_MAX`` are in flight, the oldest one ends with an unknown outcome.
         """
         event = _EVENT.fullmatch(line)
         if event is None:

@@ -103,7 +103,7 @@ class ServerGroup(FeaturedServers):
     async def look_inside(self, node: str) -> Look:
         """Probe a node's server. Return its state and its standbys, or ``(None, ())`` if it does not respond."""
         host = self.lab.hosts.get(node)
-        # A node has no host or port if adding or removing it was interrupted.
+        # An interrupted add or remove can leave a node without a host or without a published port.
         if host is None or not host.is_on or node not in self.lab.published:
             return None, ()
         try:

@@ -211,8 +211,8 @@ async def _reaches(config: ServerConfig, primary: str) -> None:
 async def _take_back(config: ServerConfig, primary: str, say: Say) -> None:
     """Rewind a stopped server to the point where it diverged from the primary, or else take a base backup.
 
-    A checkpoint is first run on the primary. Before PostgreSQL 16, pg_rewind reads the primary's timeline from
-    the control file, which shows a new timeline only after a checkpoint.
+    This first runs a checkpoint on the primary. Before PostgreSQL 16, pg_rewind reads the primary's timeline from
+    the control file. After a promotion, that file shows the old timeline until the next checkpoint.
     """
     await config.server.ask(primary, "CHECKPOINT", REWIND_TIMEOUT_S)
     try:
@@ -242,6 +242,9 @@ async def streams(config: ServerConfig) -> None:
 
 
 def _drop_slots(server: PostgresServer) -> None:
-    """Remove a stopped server's replication slots. No standby uses them any more, so they would retain WAL forever."""
+    """Remove a stopped server's replication slots.
+
+    The server is becoming a standby, so no other standby will use its slots. Unused slots would retain WAL forever.
+    """
     for slot in (server.data / "pg_replslot").glob("*"):
         shutil.rmtree(slot, ignore_errors=True)

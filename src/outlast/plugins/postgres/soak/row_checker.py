@@ -35,8 +35,8 @@ class _Known:
 
     Attributes:
         updated: Whether an update of the row was acknowledged.
-        first: The value of ``state``, the hash of the columns that an update changes, when the row was inserted. It is
-            None if the insert was not acknowledged.
+        first: The row's ``state`` at its insert, or None if the insert was not acknowledged. ``state`` is the hash of
+            the columns that an update changes.
     """
 
     number: int
@@ -62,7 +62,9 @@ class _Row:
 
 @dataclass(frozen=True, slots=True)
 class RowsAsAcked:
-    """Checks that every row has its last acknowledged contents, both just before an update and in the final read.
+    """Checks that every row has its last acknowledged contents.
+
+    The contents come from the final read, and from each update, which reports what the row held beforehand.
 
     The anomalies are:
 
@@ -142,7 +144,7 @@ class RowsAsAcked:
 
 
 def _acknowledged(history: History) -> tuple[dict[int, _Known], list[Evidence]]:
-    """Return each row's last acknowledged contents by ID, and evidence of rows that changed before their update."""
+    """Return each row's last acknowledged contents by ID, and evidence of updates that found unexpected contents."""
     ops = history.ops
     known: dict[int, _Known] = {}
     broken = []

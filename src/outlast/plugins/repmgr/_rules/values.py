@@ -85,8 +85,8 @@ def check_required_keys(deployment: Deployment) -> Iterator[Problem]:
 def check_values(deployment: Deployment) -> Iterator[Problem]:
     """Report values that repmgr rejects. It rejects an invalid line even if a later line overrides the setting.
 
-    The problem is marked as uncertain for a value of 0, except in ``node_id`` or if repmgr is known to be release 5
-    or later. The reason is that repmgr 4 accepted 0 for more settings.
+    repmgr 4 accepted 0 for more settings than repmgr 5 does. A value of 0 is therefore only an uncertain problem,
+    unless repmgr is known to be release 5 or later. A ``node_id`` of 0 is always a certain problem.
     """
     for service, node in _since_release_4(deployment):
         for at in literal_assignments(service.host, "repmgr", service.config):

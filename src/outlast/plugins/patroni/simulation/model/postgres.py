@@ -17,7 +17,10 @@ CHECKPOINT_BYTES: Final = 120
 
 @dataclass(slots=True, eq=False)
 class Branch:
-    """The WAL that one server wrote after forking from ``parent`` at ``start``. Branches may share a timeline ID."""
+    """A stretch of WAL that one server wrote. It forks from ``parent`` at ``start``.
+
+    Several branches may have the same timeline ID.
+    """
 
     timeline: int
     writer: str
