@@ -103,8 +103,8 @@ class ClusterRequest:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("outlast", "high-availability test clusters (outlast)")
-    # Skip the options that are already defined. If a release with Outlast's former name, Holdfast, is also
-    # installed, pytest may have loaded its plugin first, and that plugin's options cannot be removed.
+    # Skip the options that are already defined. Outlast used to be called Holdfast. If Holdfast is still installed,
+    # pytest may have loaded the Holdfast plugin first, and that plugin's options cannot be removed.
     taken = {name for option in parser.getgroup("holdfast").options for name in option.names()}
 
     def addoption(name: str, **settings: Any) -> None:
@@ -265,7 +265,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         )
     if marker.kwargs.get("reuse") is True:
         scope = scope or "function"
-    # Before pytest 8.4, the parameter shows in the test's name.
+    # Hide the parameter from the test's name. Before pytest 8.4, that is impossible, so show the cluster's name.
     hidden = getattr(pytest, "HIDDEN_PARAM", wanted.what)
     metafunc.parametrize(FIXTURE, [wanted], indirect=True, ids=[hidden], scope=scope)
 
@@ -291,7 +291,8 @@ def ha_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     It provides ``dsn(role)``, ``primary``, ``standbys``, ``inject(fault, on=…)``, ``switchover()``, ``wait_until(…)``,
     ``history()``, ``assert_no_lost_writes(…)`` and more; see outlast.api.
     """
-    if pytest.__version__.startswith("6."):  # its import hook hides the presets from importlib.resources
+    # pytest 6's import hook hides the presets from importlib.resources.
+    if pytest.__version__.startswith("6."):
         pytest.fail(f"{FIXTURE} requires pytest 7 or newer, found {pytest.__version__}", pytrace=False)
     config = request.config
     wanted = _wanted(getattr(request, "param", None), config)

@@ -18,7 +18,7 @@ from outlast.routes.registry import DEFAULT_ROUTE, own_route
 
 CONNECT_TIMEOUT_S: Final = 10
 SERVER_OPTIONS: Final = ("host", "hostaddr", "port", "dbname", "user", "password", "passfile", "service")
-"""The keys in a Django database's OPTIONS that identify or log in to the original server.
+"""The keys in a Django database's OPTIONS that hold the original server's address and credentials.
 
 They are dropped when the database is pointed at the cluster.
 """
@@ -128,7 +128,7 @@ def point_at(cluster: ClusterHandle, route: str | None) -> None:
         key: address[key] for key in ("passfile", "sslrootcert") if key in address
     }
     if is_lab(cluster):
-        credentials["password"] = ""  # otherwise libpq prefers PGPASSWORD to the password file
+        credentials["password"] = ""  # makes libpq ignore PGPASSWORD and use the password file
     close_connections()
     for connection in postgres_connections():
         # This is the same dict as in settings.DATABASES, so the change applies to all threads.

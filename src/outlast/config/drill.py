@@ -102,7 +102,7 @@ class ClientsSpec:
     )
     """Whether the user set ``pinned`` explicitly.
 
-    If not, Outlast may add pinned clients even though ``pinned`` is False, on clusters that ask for them.
+    If not, Outlast may add pinned clients on a cluster that sets ``pins_sessions``, although ``pinned`` is False.
     """
 
     @model_validator(mode="wrap")

@@ -80,9 +80,8 @@ def apply_overrides(
 def _with_override(document: Document, override: Override) -> Document:
     """Apply one override.
 
-    Some sections can be written as a plain string, which is short for a mapping with that string under the
-    section's ``shorthand`` key. Setting another key in such a section keeps the string. Setting the string keeps
-    the other keys.
+    Some sections have a short form: ``etcd: any`` means ``etcd: {program: any}``, where ``program`` is the section's
+    ``shorthand`` key. Overriding the short form or a single key keeps the section's other values.
     """
     path, key = override.path, override.path[0]
     present = document.data.get(key)

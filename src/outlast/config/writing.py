@@ -78,7 +78,7 @@ def written_drill(drill: DrillSpec, cluster: ClusterSpec | None) -> str:
         if not entry.states_heal:
             del cast("Any", document)["timeline"][place]["heal"]
     for name, load in drill.workload.items():
-        if load.timeouts:  # write "none": a null would be omitted, which would restore the default timeout
+        if load.timeouts:  # a null would be omitted and the default would apply, so write "none"
             cast("Any", document)["workload"][name]["timeouts"] = {
                 key: value or NONE for key, value in load.timeouts.items()
             }
@@ -95,8 +95,8 @@ def _as_needs(cluster: ClusterSpec) -> dict[str, JsonValue]:
             own = {
                 key: value for key, value in document.items() if key != "name" and value != preset.get(key)
             }
-            # By default, `ports_if_free` lists only the ports that come from a preset. These ports are written into
-            # the file instead, so the list must be written too.
+            # The loader fills in `ports_if_free` only for ports that come from a preset. Here the ports come from the
+            # file itself, so the file must also state `ports_if_free`.
             if "ports" in own:
                 own["ports_if_free"] = [name for name in cluster.ports_if_free if name in cluster.ports]
             differing.append({"preset": name, **own})

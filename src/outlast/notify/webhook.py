@@ -112,7 +112,7 @@ def receiver() -> Receiver | None:
 
 
 def _expects_former_headers() -> bool:
-    """Return whether to also send each ``X-Outlast-*`` header as ``X-Holdfast-*``, after Outlast's former name.
+    """Return whether to also send each ``X-Outlast-*`` header as ``X-Holdfast-*`` (Outlast's former name).
 
     They are sent if the ``holdfast`` command or a ``HOLDFAST_WEBHOOK_*`` variable is in use.
     """

@@ -31,8 +31,8 @@ _LEADER_LEGEND: Final = LEGEND.replace("P primary  s standby", "L leader  f foll
 def picture(history: History, width: int = WIDTH, *, has_leader: bool = False) -> tuple[str, ...]:
     """Return the lines of the chart, or () if no operation completed. O(ops + observations).
 
-    The chart spans the entire workload, even if the clients hang. A column shows each node's role at the end
-    of its interval, and a lost write takes precedence over a kept one.
+    The chart spans the entire workload, even if the clients hang. Each column covers an interval of time, and shows
+    the nodes' roles at the end of that interval. If any write in the interval was lost, the column shows the loss.
 
     Args:
         width: The number of columns after each line's label.

@@ -115,8 +115,8 @@ class RunSummary:
 
 
 def summarize(run: RunReport) -> RunSummary:
-    # If a suite's test expects the run to fail, the run's checks may have been replaced by a single check that the
-    # failure occurred. Take the measurements from the run's original checks.
+    # If a suite's test expects the run to fail, run.checks may hold only one check, which verifies the expected
+    # failure. Take the measurements from the run's original checks.
     own = run.expectation.run[1] if run.expectation and run.expectation.run else run.checks
     by_name = {check.name: check for check in own}
     loss = by_name.get("lost_writes") or by_name.get("restorable")
@@ -357,8 +357,8 @@ def _explanations(run: RunReport, problems: Sequence[CheckResult]) -> tuple[Expl
     """Return one explanation for each distinct cause, and at most one for all checks without an identified cause."""
     groups: dict[str | None, list[CheckResult]] = {}
     for check in problems:
-        # An unknown or invalid check needs no explanation unless a cause was identified, because its summary
-        # gives the reason.
+        # The summary of an unknown or invalid check already gives the reason. Explain such a check only if a cause
+        # was identified.
         if (check.cause and check.cause.rule) or check.verdict is Verdict.FAIL:
             groups.setdefault(check.cause.rule if check.cause else None, []).append(check)
     explanations = []

@@ -41,7 +41,7 @@ T = TypeVar("T")
 Recovered = Callable[[Sequence[FaultRecord]], Awaitable[None]]
 
 _ROUND_S: Final = 0.3
-"""The seconds that the cluster manager needs from querying its PostgreSQL server to renewing its leader key."""
+"""The time in seconds between the cluster manager's query to PostgreSQL and the renewal of the leader key."""
 _HEALTH_POLL_S: Final = 1.0
 _EXTERNAL_RECOVERY_S: Final = 120.0
 
@@ -54,8 +54,8 @@ class Nemesis(Injections):
         injector: Looks up a fault by name.
         keep: A callback that takes ownership of each fault with ``heal: never``. Without the callback, such a
             fault is healed at the end.
-        observed: Returns the latest samples of the nodes' roles. While waiting for a failover, they are used to log
-            in to the servers less often.
+        observed: Returns the latest samples of the nodes' roles. The wait for a failover reads these samples, so it
+            needs to query the servers less often.
 
     Attributes:
         records: One record for each step whose injection was attempted, in order of injection.
@@ -147,7 +147,7 @@ class Nemesis(Injections):
                 await asyncio.wait(self._tasks)
                 await recovered(self.records)
                 return True
-        await asyncio.sleep(seconds_until(end_ns))  # a timeout inside a probe must not end the workload early
+        await asyncio.sleep(seconds_until(end_ns))  # recovered() may raise its own TimeoutError before end_ns
         return False
 
     async def _step(self, step: PlannedInjection, place: int, end_ns: int) -> None:
@@ -256,8 +256,8 @@ class Nemesis(Injections):
     async def _heal_last(self, opened: OpenInjection) -> None:
         """Heal a fault, unless it shares a target with a permanent fault.
 
-        A permanent fault is one that is never healed. The server that this healing needs will then not come back,
-        so this fault becomes permanent too.
+        A permanent fault is one that is never healed. Healing this fault would need the shared target, which will not
+        come back. This fault therefore becomes permanent too.
         """
         kept = {target for record in self.records if record.permanent for target in record.targets}
         if kept.isdisjoint(opened.injection.targets):
@@ -289,7 +289,7 @@ class _ExpectsResets(Protocol):
 async def _expect_reset(cluster: Cluster, node: str, say: Callable[[str], None]) -> None:
     """Prepare a node for a reset by its watchdog, so that the reset causes the longest possible downtime."""
     is_arranged = False
-    with contextlib.suppress(ClusterError):  # raised if no DCS member answers without a login
+    with contextlib.suppress(ClusterError):  # raised if no DCS member answers an anonymous query
         is_arranged = not isinstance(cluster, _ExpectsResets) or await cluster._expect_reset(node)
     if not is_arranged:
         say(f"the leader of the DCS cannot be moved to {node}, so the downtime may not be the longest")
@@ -297,7 +297,7 @@ async def _expect_reset(cluster: Cluster, node: str, say: Callable[[str], None])
 
 @runtime_checkable
 class _RecordsSyncLate(Protocol):
-    """A cluster that reports a standby as synchronous before its manager has recorded it as promotable."""
+    """A cluster in which a standby shows as synchronous before the manager records that standby as promotable."""
 
     sync_record_delay_s: float
 

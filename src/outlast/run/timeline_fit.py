@@ -45,7 +45,7 @@ def _check_entry(entry: TimelineEntry, cluster: Cluster, primary: str | None) ->
         and any("client" in str(value) for value in (on, *params.values()))
     ):
         # The entry refers to the host that runs the clients, which is created only when the workload starts. So check
-        # the entry against a stand-in for the cluster that already has that host.
+        # the entry against a stub cluster that includes this host.
         cluster = unstarted(cluster.spec, CLIENT_HOST)
     found = check_injection(adapted(kind, cluster), on, params, cluster, primary=primary)
     if entry.heal != "after_failover":

@@ -149,9 +149,9 @@ _IDLE: Final[ContextVar[dict[tuple[Dialer | None, str, int], HttpConnection]]] =
 
 @contextlib.contextmanager
 def keep_alive() -> Iterator[None]:
-    """Make ``request`` reuse connections within a ``with`` block, including in tasks that start and end in it.
+    """Make ``request`` reuse connections in a ``with`` block, and in tasks that run entirely within the block.
 
-    Use it only for read-only requests, because a request is sent again if it fails on a reused connection.
+    Send only read-only requests in the block, because a request that fails on a reused connection is sent again.
     """
     token = _IDLE.set({})
     try:

@@ -57,8 +57,8 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         other_builds: The programs in the ``bin`` setting that the system runs in addition to its server.
         manager_starts_server: Whether a node's cluster manager starts the other processes, so that Outlast starts
             only the manager.
-        parent_processes: Process names for faults, such as ``{"postmaster": "postgres"}``. Each key selects only a
-            parent process. Its value selects that parent together with its children.
+        parent_processes: Process names for faults, such as ``{"postmaster": "postgres"}``. In this example,
+            ``postmaster`` selects only the parent process, and ``postgres`` selects the parent and its children.
         pid_files: The pid file of each process tree in ``parent_processes``, relative to the host's directory.
         target_needs: The fault targets that this system adds, such as ``monitor``. Each maps to a phrase, for error
             messages, that says what kind of cluster has this target.
@@ -168,9 +168,9 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return spec.sync != "off"
 
     def target_hosts(self, spec: ClusterSpec, target: str) -> tuple[str, ...]:
-        """Return the hosts to which a fault target that this system adds, such as ``entry-host``, may refer.
+        """Return the candidate hosts for a system-specific fault target, such as ``entry-host``.
 
-        The fault is injected into a host whose reported state at that time equals the target's name.
+        At injection time, Outlast chooses a host whose reported state equals the target's name.
         """
         return ()
 

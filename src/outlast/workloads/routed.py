@@ -25,12 +25,11 @@ if TYPE_CHECKING:
 class RoutedWorkload(Workload):
     """A workload whose asyncio clients speak a system's own protocol, such as Kafka's.
 
-    A subclass declares ``name``, ``route``, ``checkers`` and ``generator``. A route is a way to reach the cluster.
-
-    A ``ClientFactory`` supplies the client, and the code that reads the data back after the run. A plugin registers
+    A subclass declares ``name``, ``route``, ``checkers`` and ``generator``. A route is a way to reach the cluster. A
+    ``ClientFactory`` supplies both the client and the code that reads the data back after the run. A plugin registers
     the factory as ``"NAME/KIND"``, where NAME is the workload's name and KIND is the kind of the route. The client
-    finds the route's DSN in ``config.dsn``. ``config.target`` holds a name for a topic or a key, which is different
-    in each run.
+    finds the route's DSN in ``config.dsn``. ``config.target`` is the name of the topic or key to use. Each run has a
+    different name.
     """
 
     route: ClassVar[str]
@@ -85,7 +84,7 @@ class RoutedWorkload(Workload):
 
 
 def load_route(cluster: Cluster, workload: Routed) -> RouteView:
-    """Return the cluster's route for a workload. Raises UnavailableError if it has none."""
+    """Return the cluster's route for a workload. Raises UnavailableError if the cluster lacks that route."""
     from outlast.systems.base import HasRoutes
 
     routes = cluster.routes() if isinstance(cluster, HasRoutes) else ()

@@ -1,10 +1,10 @@
-"""Decides linearizability without a search for keys that hold a string (a *text*) and support put, append and get.
+"""Decides linearizability for keys that hold a string (a *text*) and support put, append and get.
 
-This works if each text that a get returned shows which operations built it. The key is then treated as a register,
-in which each put or append writes a unique value of its own. A put becomes a write. An append that some get
-observed becomes a compare-and-set that expects the value of the previous put or append. An append that no get
-observed becomes a write, because no get can follow it before the next put. zones.py decides linearizability for
-such a register, in which each value is written once.
+No search is needed if each text that a get returned shows which operations built it. The key is then a register, in
+which each put or append writes a unique value of its own. A put becomes a write. An append that some get observed
+becomes a compare-and-set that expects the value of the previous put or append. An append that no get observed becomes
+a write, because no get can follow it before the next put. zones.py decides linearizability for such a register, in
+which each value is written once.
 
 The cost is O(n log n), plus O(length) for each text that a key was seen to hold.
 
@@ -38,7 +38,7 @@ from outlast.history.op import NEVER, Ops
 _TEST: Final = "comparing the order of appends across reads"
 _WAYS_MAX: Final = 16
 _UNREAD_MAX: Final = 200
-"""The recursion limit when a string is traced back, one append at a time, to a string whose origin is known."""
+"""The recursion limit of ``_Key.ways``, which removes one append from the end of a string at each level."""
 _NOBODY: Final = -1
 _Op = tuple[int, str, str, int, int]
 """An operation, as (row in the ``Intervals``, function, text, invocation, completion)."""
@@ -156,7 +156,7 @@ class _Texts(Values):
 
 
 def _trace(said: Intervals, ops: list[_Op], initial: Hashable) -> dict[int, int] | Violation:
-    """Map each get, and each append that a get observed, to the write directly before it, or return a violation.
+    """Map each get and each observed append to the write that directly precedes it, or return a violation.
 
     Raises:
         _AmbiguousError: A text can have been built in more than one way.

@@ -22,8 +22,8 @@ _SLIPS = (
 def syntax_error(error: ReadError, text: str, file: str) -> ConfigError:
     """Return the error for text that does not parse.
 
-    If a template placeholder caused the failure, the error reports the placeholder. The parser stops on the
-    placeholder's line or on the next line, so the error's line and the line before it are both searched.
+    If a template placeholder caused the failure, the error reports the placeholder. The parser may stop one line
+    after the placeholder, so the line before the error is searched too.
     """
     for line in (error.line, error.line - 1) if error.line else ():
         if placeholder := placeholder_on_line(text, line, quoted=False):

@@ -2,13 +2,13 @@
 
 The tests run in this order: checks (Python functions), drills, and cases (drills with their own settings).
 
-The suite continues whatever happens in a test, and every test that ran and did not pass is stored. A drill that
-finds a known weakness of the system passes, and reports what it found. A test that needs a missing capability,
-fault or privilege is skipped with that reason, before its lab starts. The verdict is the worst of the tests
-that ran, or ``invalid`` if none ran.
+The suite continues whatever happens in a test. If a test runs and does not pass, its results are stored. A drill that
+finds a known weakness of the system passes, and reports what it found. A test that needs a missing capability, fault
+or privilege is skipped with that reason, before its lab starts. The verdict is the worst of the tests that ran, or
+``invalid`` if none ran.
 
-Tests that need the same cluster share one lab for as long as each passes and leaves it healthy. With ``--lab``,
-all tests run on that lab.
+Tests that need the same cluster share one lab, until a test does not pass or leaves the lab unhealthy. With
+``--lab``, all tests run on that lab.
 """
 
 from __future__ import annotations
@@ -233,10 +233,8 @@ def _with_fast_forward(members: list[_Member], suite: Suite, request: RunRequest
 def _on_own_system(name: str, suite: Suite, request: RunRequest) -> _Member:
     """Plan a drill that applies to only one system, and mark it as skipped if the user chose another system.
 
-    An attached cluster does not count as another system.
-
-    If ``--system`` names the system that the drill is written for, the option is ignored, so that the drill runs on
-    the preset that it specifies.
+    The drill is not skipped here for an attached cluster. If ``--system`` names the drill's own system, the drill
+    runs on its own preset, as if the option were absent.
     """
     plain = _member(name, suite, RunRequest(seed=request.seed))
     own = plain.spec.system
@@ -319,8 +317,8 @@ async def _drill(member: _Member, suite: Suite, labs: SuiteLabs, request: RunReq
     sets = [word for text in member.sets for word in ("--set", text)]
     drill = member.planned.drill.name
     where = ("--lab", request.lab) if request.lab else ("--system", member.source)
-    # A test that targets the DCS (such as Patroni's etcd) must be replayed with `outlast suite`, because `outlast
-    # drill` would run the drill on the database cluster instead.
+    # `outlast drill` runs a drill on the database cluster. A test of the DCS (such as Patroni's etcd) must therefore
+    # be replayed with `outlast suite`.
     is_on_dcs = suite.targets_dcs and bool(member.spec.dcs)
     what = ("suite", suite.name, "--only", name) if is_on_dcs else ("drill", drill)
     replay = ["outlast", *what, *where, *sets, "--seed", str(request.seed)]

@@ -1,7 +1,7 @@
 """A bandwidth limit on a host's links.
 
-Excess packets wait in a queue that holds about 0.2 s of traffic (but at least ten packets), and are dropped
-when it is full.
+Excess packets wait in a queue, which holds about 0.2 s of traffic and at least ten packets. When the queue is full,
+further packets are dropped.
 """
 
 from __future__ import annotations

@@ -46,7 +46,7 @@ def _events(lines: Iterable[str], file: str | None) -> Iterator[tuple[dict[str, 
 def _form(text: str, file: str | None, line: int) -> Any:
     """Parse a field, which must contain exactly one EDN form."""
     try:
-        forms = read_forms(f"[{text}\n]")  # read_forms() unwraps a lone vector, so add one for it to remove
+        forms = read_forms(f"[{text}\n]")  # read_forms() strips an outer vector, so supply one
     except HistoryError as error:
         message = str(error).partition(": ")[2]
         raise HistoryError(f"{message}: {text.strip()[:60]!r}", file=file, line=line) from None

@@ -10,7 +10,7 @@ from outlast.errors import HistoryError
 
 _CHUNK: Final = 1 << 20
 _NEAR: Final = 16
-"""The distance from the end of the buffer, in characters, within which a parse error is retried with more text.
+"""If a parse error is within this many characters of the buffer's end, parsing is retried with more text.
 
 Such an error may only mean that a literal, a number or an escape is cut off.
 """
@@ -94,7 +94,7 @@ class _Text:
                 if cut and self.more():
                     continue
                 raise problem from None
-            except ValueError:  # Python's limit on the digits of an integer
+            except ValueError:  # an integer has more digits than Python accepts
                 raise self.error("a number has more than 4,300 digits") from None
             line = self.line
             self.advance(end - self.at)

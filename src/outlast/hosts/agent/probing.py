@@ -19,7 +19,7 @@ from outlast.hosts.agent.request_server import answer
 from outlast.net import probe, sockets
 from outlast.net.sockets import TcpConnection
 
-CONNECTIONS_SHOWN: Final = 1000  # the most connections in a reply, which must fit in one message
+CONNECTIONS_SHOWN: Final = 1000  # limits the connections listed, so that a reply fits in one message
 
 
 class ProbedHost(Protocol):
@@ -100,8 +100,8 @@ def _open(opened: ExitStack, ends: Ends, *, stream: bool) -> tuple[socket.socket
     """Open and return a sender socket on the source host and a receiver socket on the destination host."""
     far, is_free = ends.destination.open_receiver(ends.port, stream=stream)
     opened.enter_context(far)
-    # A fault rule matches its port at either end of a connection. If a server already uses that port on the
-    # destination, bind the sender to the port instead, so that the rule still matches the probe.
+    # A fault's rule for a port matches both the source port and the destination port. If a server already uses the
+    # port on the destination, bind the sender to that port, so that the rule still matches the probe.
     near = ends.source.open_sender(0 if is_free else ends.port, stream=stream)
     return opened.enter_context(near), far
 
@@ -190,7 +190,7 @@ class ConnectionsWanted:
 def connections(wanted: ConnectionsWanted, hosts: Sequence[ProbedHost]) -> messages.Message:
     """List the hosts' matching connections without duplicates, resetting them if ``wanted.breaks`` is set.
 
-    A virtual IP counts as part of the same group as the host that currently holds it.
+    If a host is among the sources or the destinations, so is any virtual IP that the host currently holds.
     """
     held = {host.address: host.addresses_in_use() for host in hosts}
     sources, destinations = (

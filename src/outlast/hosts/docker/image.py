@@ -169,8 +169,8 @@ def mounts(
             "Source": str(visible.get(place, place)),
             "Target": str(place),
             "ReadOnly": is_read_only,
-            # By default, exclude submounts. Otherwise one container would keep another container's file
-            # systems busy.
+            # By default, exclude submounts. They may be another container's file systems, and mounting them here
+            # would keep them busy.
             "BindOptions": {"Propagation": "rslave"}
             if place in followed
             else {"NonRecursive": True, "Propagation": "rprivate"},

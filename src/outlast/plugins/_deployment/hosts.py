@@ -24,11 +24,12 @@ CLIENT: Final = "client"
 FIRST_BOOT: Final = "/etc/first-boot.sh"
 """The script with the steps that an administrator did once by hand. It runs as postgres, on each host in turn."""
 DATA_FILES: Final = "/etc/outlast/data-files"
-"""Where a lab host keeps the user's files that belong in the data directory, until Patroni has created it."""
+"""Where a lab host keeps the user's files for the data directory until Patroni creates the data directory."""
 LIVE_SETTINGS: Final = "patroni-live.yml"
-"""The name of the file with the output of ``patronictl show-config``, which a lab uses instead of ``bootstrap.dcs``.
+"""The name of the file with the output of ``patronictl show-config``.
 
-It is at the top of the user's deployment directory, next to the ``hosts`` file.
+A lab uses these settings instead of ``bootstrap.dcs``. The file is at the top of the user's deployment directory,
+next to the ``hosts`` file.
 """
 VERSIONS_FILE: Final = "versions.txt"
 """The name of the file that lists the version of each program on each host. It is next to the ``hosts`` file."""
@@ -149,8 +150,8 @@ class Stack:
             refer to it.
         hosts: The hosts. The first host that runs PostgreSQL starts as the primary.
         names: The address of every name that resolves in the lab, other than the hosts' own names.
-        stated_names: The address of each name in a ``hosts`` file that the user passed among files that are not
-            arranged by host. Only a review fills this in.
+        stated_names: The address of each name in the user's ``hosts`` file. Only a review fills this in, and only if
+            the user's files are not arranged by host.
         is_by_host: Whether the user gave a directory for each host, so that no file's host had to be
             inferred.
         client: The address of the workload's host, or None to use a free address in the first host's network.

@@ -69,7 +69,7 @@ async def ask(
 
 @asynccontextmanager
 async def shared_connections(accesses: Sequence[MachineAccess]) -> AsyncIterator[list[MachineAccess]]:
-    """Yield copies of ``accesses`` that each reuse one SSH connection, because a login is slower than a script."""
+    """Yield copies of ``accesses`` that each reuse one SSH connection, which saves a slow login per script."""
     async with AsyncExitStack() as stack:
         directory = Path(stack.enter_context(TemporaryDirectory(prefix="outlast-ssh-")))
         yield await asyncio.gather(

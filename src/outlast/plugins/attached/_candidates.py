@@ -113,9 +113,9 @@ async def find_candidates(
     This waits up to REPLAY_S for a standby that is behind.
 
     Args:
-        promotes: Whether the action needs an immediate promotion. If not, an asynchronous standby also counts,
-            because the manager has time to make it synchronous. The errors found on a standby's machine
-            (``cluster.node_hosts``) are then ignored too.
+        promotes: Whether the action needs an immediate promotion. If False, errors on a standby's machine
+            (``cluster.node_hosts``) are ignored. An asynchronous standby then also qualifies, because the manager has
+            time to make that standby synchronous.
         loses_host: Whether the action takes away the primary's entire machine.
     """
     found = FailoverCandidates()

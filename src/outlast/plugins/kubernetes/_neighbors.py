@@ -49,7 +49,7 @@ async def check_neighbors(
 async def _databases(kubectl: Kubectl, machine: str, own_uids: Collection[str]) -> dict[str, str]:
     """Return a description of each other database on the node, by NAMESPACE/NAME.
 
-    Standbys count too, because one may be promoted or may have to restart on this node.
+    Standbys count too, because a standby on this node may be promoted or may have to restart.
     """
     by_namespace: dict[str, list[Pod]] = defaultdict(list)
     for pod in await _lasting_pods(

@@ -96,7 +96,7 @@ def _numbers(release: str) -> list[int]:
 
 @functools.cache
 def _release(program: Path | None) -> str:
-    """Return the version of a Patroni program, or of the Patroni installed with Outlast if it is None."""
+    """Return the version of a Patroni program. None selects the Patroni that is installed with Outlast."""
     if program is None:
         return version("patroni")
     printed = self_description(str(program), "--version")
@@ -107,9 +107,9 @@ def _release(program: Path | None) -> str:
 
 @functools.cache
 def package_folder(program: Path | None) -> Path | None:
-    """Return the package directory of a Patroni program, or of the installed Patroni if it is None.
+    """Return the package directory of a Patroni program. None selects the Patroni that is installed with Outlast.
 
-    Returns None if there is no python3 next to the program that can import Patroni.
+    Returns None if the python3 next to the program is missing or cannot import Patroni.
     """
     if program is None:
         module = find_spec("patroni")

@@ -1,4 +1,4 @@
-"""A workaround that lets pg_autoctl 2.0 promote a candidate after it has fetched WAL from another standby.
+"""A workaround that lets pg_autoctl 2.0 promote a candidate that has fetched WAL from another standby.
 
 Without it, promotion after ``fast_forward`` fails on PostgreSQL 13 and newer, for two reasons:
 

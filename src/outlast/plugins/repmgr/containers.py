@@ -32,9 +32,9 @@ _FENCING: Final = (
 )
 _PARTNERS: Final = re.compile(r"(PRIMARY|MASTER|UPSTREAM)_(HOST|NODE)$|PARTNER_NODES|PEERS")
 _HINTED: Final = 4
-"""The low ``ContainerRole.strength`` for a container whose only sign of repmgr is weak.
+"""The low ``ContainerRole.strength`` of a container whose only sign of repmgr is a ``REPMGR_*`` variable.
 
-That sign is a ``REPMGR_*`` variable that a mere client may also have, such as a password.
+This is weak evidence, because a client may also have such a variable, for example a password.
 """
 
 _CONNECT_TIMEOUT_S: Final = 5

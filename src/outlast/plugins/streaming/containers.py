@@ -179,8 +179,8 @@ def _possible_hosts(copy: re.Match[str]) -> str:
 def _inline_copy(container: Container, others: Sequence[Container]) -> _Link | None:
     """Return evidence that a container is a standby although it is named like a primary, or None.
 
-    The evidence is a command in the container's Compose file that clones a server in its ``depends_on``. That
-    server must have no cloning command itself.
+    The evidence is a cloning command in the container's Compose file. The cloned server must be listed in the
+    container's ``depends_on``, and must have no cloning command itself.
     """
     waits_for = [other for other in others if other.name in as_mapping(container.service.get("depends_on"))]
     if not waits_for:

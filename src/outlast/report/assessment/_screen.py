@@ -28,7 +28,7 @@ from outlast.report.lines import WIDTH_MAX, Lines, Span, wrap
 
 LABEL_WIDTH: Final = 11
 HEIGHT_MAX: Final = 45
-"""The maximum number of lines in the summary. The command prints up to five more around the suggested patch."""
+"""The maximum number of lines in the summary. The text around the suggested patch adds up to five more lines."""
 _SIMULATED_ITEMS_MAX: Final = 2
 _CHANGE_LINES_FACTOR: Final = 3
 """The line limit for the recommended change, and for its cost, as a multiple of the limit for a list item."""
@@ -191,7 +191,7 @@ class SummaryScreen:
     def _limits(self) -> None:
         """Add the warnings and the untested cases. If the verdict is ``fail`` or there is no room, only count them.
 
-        They matter less after a failure. For the other verdicts, they explain an ``unknown`` or qualify a ``pass``.
+        These items explain an ``unknown`` verdict and qualify a ``pass``, but add little to a ``fail``.
         """
         assessment = self._assessment
         items_max = {"fail": 0, "pass": self._room.remarks, "unknown": self._room.items}[assessment.verdict]

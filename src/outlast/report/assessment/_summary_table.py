@@ -27,7 +27,7 @@ from outlast.report.assessment.wording import seconds
 from outlast.report.lines import Lines, Span
 
 _PASSED_ROWS_MAX: Final = 3
-"""The most failure scenarios that get a row each although they passed. If more passed, they share one row.
+"""If at most this many failure scenarios passed, each gets its own row. If more passed, they share one row.
 
 This limit does not apply to an assessment of the user's program.
 """

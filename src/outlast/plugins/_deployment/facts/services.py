@@ -153,7 +153,7 @@ class LiveService:
         """Patroni's configuration, including the overrides from its environment variables."""
         sources = []
         for source in (Source(path, text) for path, text in sorted(self.texts.items())):
-            with suppress(ConfigError):  # The review reports a file that does not parse.
+            with suppress(ConfigError):  # Skip a file that does not parse. The review reports it.
                 read_yaml(source, "patroni")
                 sources.append(source)
         return PatroniLocalConfig(read_local_settings(sources, variable_settings(self.variables)))
@@ -317,8 +317,8 @@ def _units(records: Records, processes: list[ProcessFact]) -> Iterator[UnitFact]
         started = re.search(r"path=\S*/(\S+)", shown.get("ExecStart", ""))
         stem = re.sub(r"[-@]?\d.*|@.*", "", name)
         named = [_PROGRAMS[word] for word in (started[1] if started else "", stem) if word in _PROGRAMS]
-        # The first entry becomes the unit's program. Among the unit's processes, sort PostgreSQL last, because it may
-        # only be a child of the real program, such as Patroni.
+        # The first entry becomes the unit's program. Among the unit's processes, sort PostgreSQL last, because the
+        # unit's main program, such as Patroni, may have started PostgreSQL as a child.
         programs = [*named, *sorted(own, key=lambda program: program == "postgres"), ""]
         yield UnitFact(
             name,

@@ -171,7 +171,8 @@ class _KeepalivedParser:
 
     def _open_block(self, file: str, number: int) -> None:
         siblings = self.open_blocks[-1].block
-        # If no statement is waiting for this block, its keyword was on a line that the parser skipped.
+        # A block belongs to the previous statement. If that statement is missing or already has a block, the parser
+        # has skipped the line with this block's keyword.
         if not siblings or siblings[-1].brace_line:
             self.open_blocks[-1].is_complete = False
             siblings.append(KeepalivedStatement(("",), file, number))
@@ -221,8 +222,8 @@ def with_first_statement(text: str, owner: KeepalivedStatement, statement: str) 
 def with_block_above(text: str, moved: KeepalivedStatement, other: KeepalivedStatement) -> str:
     """Return the text with the block ``moved`` placed directly above the earlier block ``other``.
 
-    The text is unchanged if the blocks are in different files, if either starts in the middle of a line, or if
-    another statement follows ``moved`` on its last line.
+    Only whole lines of one file are moved. The text is therefore unchanged if the blocks are in different files, if
+    either block starts in the middle of a line, or if a statement follows the closing brace of ``moved``.
     """
     if moved.file != other.file or not 0 < other.end_line < moved.line <= moved.end_line:
         return text

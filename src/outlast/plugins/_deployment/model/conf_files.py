@@ -22,9 +22,9 @@ def read_settings(host: StackHost, kind: str, main: str, *later: str) -> FileSet
     PostgreSQL's names are converted to lower case. Names for repmgr and Pgpool-II keep their case, because those
     programs skip a name in the wrong case.
 
-    If an ``include`` names a missing file, that file could set anything. The settings before it, and all settings
-    that are absent, are then marked as uncertain. If ``host`` has no name, the files are not assigned to a real
-    host, and the same applies to ``include_if_exists`` and ``include_dir``.
+    If an ``include`` names a missing file, that file could set anything. All earlier settings and all absent settings
+    are then marked as uncertain. If ``host`` has no name, it is not a real host and its other files are unknown. An
+    unresolved ``include_if_exists`` or ``include_dir`` then has the same effect.
 
     Args:
         kind: ``postgresql``, ``repmgr`` or ``pgpool``.

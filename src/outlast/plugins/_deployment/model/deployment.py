@@ -58,8 +58,8 @@ class Deployment:
             name.
         loose_variables: The names of the ``PATRONI_*`` environment variables that the user's files mention. It is
             set only if the files are not arranged by host.
-        container_variables: The environment variables that a Compose project sets for every container that runs a
-            configuration file, by the path of that file. They override the file's settings.
+        container_variables: For each configuration file's path, the environment variables that Compose sets in all
+            containers that use the file. The variables override the file's settings.
         unused_files: The configuration files that the user passed, but that no host is known to use.
         placement_error: Why the files could not be assigned to hosts, or None.
         unreviewable: A deployment method that cannot be reviewed, such as an Ansible role with templates. It
@@ -104,7 +104,7 @@ class Deployment:
         return [*(service for host in self.stack.hosts for service in services_of(host)), *self.unplaced]
 
     def running(self, *programs: str) -> list[HostService]:
-        """Return every service that runs one of ``programs``, including those that a lab would add to the user's."""
+        """Return every service that runs one of ``programs``, including the services that a lab would add."""
         return [service for service in self.services if service.program in programs]
 
     def configured(self, program: str) -> list[HostService]:

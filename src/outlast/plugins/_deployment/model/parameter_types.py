@@ -84,8 +84,8 @@ def is_newer_than_table(version: int | None) -> bool:
 
 
 def _type_of(form: Mapping[str, Any]) -> ParameterType:
-    # The table has version numbers such as 90600 or 130008. A major version is included if any of its minor
-    # releases is.
+    # The table has version numbers such as 90600 or 130008. Round the range outwards to major versions, so that a
+    # major version is in the range if any of its minor releases is.
     until = form.get("version_till")
     return ParameterType(
         kind=form["type"],

@@ -56,12 +56,12 @@ async def _read(accesses: Sequence[MachineAccess]) -> tuple[list[CollectedHost],
     observed = await observe(surveyed)
     hosts = [CollectedHost(live) for live in surveyed]
     await together(host.read() for host in hosts)
-    # Put the primary first. A repmgr witness also looks like a primary, but it has no WAL sender.
+    # Put the primary first. A repmgr witness also reports itself as a primary, so prefer a host with a WAL sender.
     return sorted(hosts, key=lambda host: ("primary" not in host.facts, "sender" not in host.facts)), observed
 
 
 def _as_yaml(settings: str) -> str:
-    """Return Patroni's saved JSON as ``patronictl show-config`` prints it, so that a diff of it can be read."""
+    """Return Patroni's saved JSON as ``patronictl show-config`` prints it, so that diffs are readable."""
     try:
         return str(yaml.safe_dump(json.loads(settings), sort_keys=False, width=math.inf)).strip()
     except ValueError:

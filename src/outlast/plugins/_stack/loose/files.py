@@ -47,7 +47,7 @@ class LooseFile:
     may_matter: bool = False
     """Whether the file was recognised as cluster configuration or a setup script.
 
-    If so, leaving it out of the lab may change the outcome of a failover.
+    A failover may have a different outcome if the lab omits such a file.
     """
     fragments: tuple[LooseFile, ...] = ()
     """If this is the first file of a directory that Patroni merges into one configuration, the others in order."""

@@ -30,7 +30,7 @@ def corrected_files(
 ) -> dict[str, bytes]:
     """Return the new content of each file in which an error can be corrected. Raises ConfigError.
 
-    The files that belong to no cluster are corrected only if there is no cluster.
+    If ``paths`` contain any cluster, only files that belong to a cluster are corrected.
 
     Args:
         paths: The user's files and directories.
@@ -59,8 +59,8 @@ def _correct(
     """
     corrected: dict[str, bytes] = {}
     tried: set[tuple[str, str, int]] = set()
-    # Remember the errors across rounds, so that each is still corrected if it drops to a warning. That can happen
-    # once the same mistake is corrected in another node's file.
+    # Correcting a mistake in one node's file can turn the same error in another node's file into a warning. Remember
+    # the errors across rounds, so that such a warning is still corrected.
     errors: set[tuple[str, str]] = set()
     for _ in range(_EDITS_MAX):
         fixes, changed = _open_fixes(subject, found, ignore), set[Path]()

@@ -24,7 +24,7 @@ class CarriedSignal(SteppedFault):
     """Sends a signal to one of a machine's programs.
 
     A fault on a whole host first drops all traffic except Outlast's SSH, and then signals all of the programs.
-    Peers and clients see a dead machine. It really stays up, so that Outlast's agent on it can undo the fault.
+    Peers and clients see a dead machine. The machine in fact stays up, so that Outlast's agent can undo the fault.
     """
 
     @property
@@ -69,7 +69,7 @@ class CarriedSignal(SteppedFault):
                 raise ConfigError(f"{program} has no unit on {target}, so nothing could start it again")
 
     async def action(self, target: str, injection: Injection) -> MachineAction:
-        """Find the target's processes, and return the steps that signal them and those that undo that."""
+        """Find the target's processes, and return the steps that signal them and the steps that undo the fault."""
         action, program = MachineAction(target), program_of(self.attached, self.name, injection.params)
         directory = (await self.machines.facts(target)).data_directory
         own = {
@@ -125,8 +125,8 @@ class CarriedSignal(SteppedFault):
         """Add the steps that signal the processes that ``which`` selects, and return those processes."""
         running = await (await self.machines.agent(action.machine)).ask("processes", which=which)
         action.before[which] = [pid for pid, _state, _parent in running]
-        # A real power-off also stops the watchdog. Disarm it for a simulated one, so that it does not reset the
-        # machine.
+        # A real power-off also stops the watchdog. A simulated power-off must disarm the watchdog, which would
+        # otherwise reset the machine.
         if kills:
             action.steps.append({"signal": "SIGKILL", "to": which, "disarm": self._whole_host})
         else:
@@ -226,8 +226,8 @@ class CarriedSignal(SteppedFault):
         action = next(action for action in actions_of(injection) if action.machine == target)
         agent = await self.machines.agent(target)
         if self._whole_host and self._kills:
-            # A simulated power-off cannot end early here: the packet filter hides any restarted process from other
-            # hosts. If the agent was lost, heal() reports that.
+            # A restarted process does not end a simulated power-off, because the packet filter hides the process from
+            # other hosts. A lost agent is reported by heal(), not here.
             return None
         for which, before in action.before.items():
             states = {pid: state for pid, state, _ in await agent.ask("processes", which=which)}

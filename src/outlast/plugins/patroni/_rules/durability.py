@@ -40,7 +40,8 @@ def _mode_example(bad: str, good: str) -> RuleExample:
 def _is_meant_to_be_asynchronous(dynamic: PatroniDynamicConfig) -> bool:
     """Return whether ``synchronous_mode`` is unset or explicitly off, outside a standby cluster.
 
-    Another rule reports an invalid mode. A standby cluster is exempt because it accepts no writes.
+    An invalid mode gives False, because another rule reports it. A standby cluster gives False, because it accepts no
+    writes.
     """
     mode = dynamic.stated["synchronous_mode"]
     return (not mode.text or parse_bool(mode.value) is False) and not dynamic.is_standby_cluster
@@ -194,7 +195,7 @@ def check_quorum(deployment: Deployment) -> Iterator[Problem]:
 def check_own_sync_names(deployment: Deployment) -> Iterator[Problem]:
     """Report ``synchronous_standby_names`` that is set without ``synchronous_mode``.
 
-    Outside synchronous mode, asynchronous standbys also enter the leader race.
+    Without ``synchronous_mode``, Patroni may promote an asynchronous standby, which can lack committed writes.
     """
     for node in deployment.patroni.nodes:
         names = node.parameters["synchronous_standby_names"]

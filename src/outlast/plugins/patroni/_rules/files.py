@@ -141,7 +141,8 @@ def check_bin_dir(deployment: Deployment) -> Iterator[Problem]:
 def check_variables(deployment: Deployment) -> Iterator[Problem]:
     """Report a file if PATRONI_* environment variables may override some of its settings.
 
-    Unless the user's files are grouped by host, Outlast cannot tell on which node a variable is set.
+    If the user's files are not grouped by host, Outlast cannot tell on which node a variable is set. The settings
+    that the variable could override are then uncertain.
     """
     for local in deployment.patroni.configs:
         if not all(setting.is_certain for setting in local.stated.entries.values()):

@@ -61,7 +61,7 @@ class PgafService:
 
     @property
     def is_on(self) -> bool:
-        """Whether the host is on. If the test defers this member's launch, pg_autoctl may not have started it yet."""
+        """Whether the host is on. If the test defers this member's launch, its server may not be running yet."""
         return self._host.is_on
 
     @property
@@ -125,7 +125,7 @@ class PgafService:
         """Run a program on the host and wait for it.
 
         Args:
-            may_boot: Whether to boot the host for the duration of the program if it is off.
+            may_boot: If the host is off, whether to boot it for the duration of the program.
 
         Raises:
             ClusterError: The host is off, and ``may_boot`` is false.

@@ -1,7 +1,7 @@
 """Sends HTTP requests to a user's program, and records each as an operation of that program.
 
-Requests go out at a steady rate on new connections, whether or not earlier ones have been answered. A client that
-waited would stop asking just when the service hangs.
+Requests go out at a steady rate on new connections, whether or not earlier ones have been answered. If the client
+waited for each response, it would stop sending requests whenever the service hangs.
 """
 
 from __future__ import annotations
@@ -105,7 +105,7 @@ class _Exchange:
         with self._connection.getresponse() as response:
             while response.read(_CHUNK_BYTES):
                 pass
-            if response.length:  # read() with a size does not report a body that was cut short
+            if response.length:  # bytes are missing, and read(size) does not raise for a truncated body
                 raise IncompleteRead(b"")
             return response.status
 
@@ -157,7 +157,7 @@ class HttpClient:
                 if self._stopped.is_set():
                     break
                 self._send(number)
-                # Never catch up with a burst after Outlast itself was delayed.
+                # If Outlast itself was delayed, skip the missed requests instead of sending them in a burst.
                 due_ns = max(due_ns + self._interval_ns, now_ns())
                 self._collect(due_ns)
                 while now_ns() < due_ns:
@@ -192,7 +192,7 @@ class HttpClient:
             self._complete(exchange, Outcome.INFO, TIMEOUT, at_ns)
 
     def _complete(self, exchange: _Exchange, outcome: Outcome, error: str, at_ns: int) -> None:
-        # None means that the request has already timed out.
+        # A request that has timed out is already recorded, and is no longer in _waiting.
         if (client := self._waiting.pop(exchange, None)) is not None:
             self._recorder.complete(client, self._recorder.tag(outcome, error=error), 0, at_ns)
             self._free.append(client)

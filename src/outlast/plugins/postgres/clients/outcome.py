@@ -46,10 +46,12 @@ def outcome_of_error(sqlstate: str, severity: str) -> Outcome:
     cases are INFO nevertheless:
 
     - FATAL and PANIC (57P01 admin_shutdown, 57P02 crash_shutdown, …). A backend may exit after it writes the commit
-    record and before it replies. - Class 08 and any class that is not listed. The error may come from a pooler or
-    proxy that does not know the outcome. - 23505 (unique violation). The value that the operation inserts is unique
-    to it, so the operation has already been applied, for example because a load balancer sent the statement twice. -
-    40003 (statement completion unknown).
+      record and before it replies.
+    - Class 08 and any class that is not listed. The error may come from a pooler or proxy that does not know the
+      outcome.
+    - 23505 (unique violation). The value that the operation inserts is unique to it, so the operation has already
+      been applied, for example because a load balancer sent the statement twice.
+    - 40003 (statement completion unknown).
 
     57014 (query cancelled) is FAIL. A cancellation after the commit, during the wait for a synchronous standby,
     is reported as a success with a warning instead (see ``is_local_commit``).

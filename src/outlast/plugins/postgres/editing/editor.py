@@ -1,4 +1,4 @@
-"""``ConfigEditor``: what a plugin knows about changing settings in one kind of file, and on a running cluster."""
+"""``ConfigEditor``: edits one kind of configuration file, and lists the manual steps for a running cluster."""
 
 from __future__ import annotations
 
@@ -78,14 +78,14 @@ class SettingsChange:
 class ConfigEditor:
     """Changes settings in one kind of file. A subclass overrides the methods that apply to it.
 
-    An editor's edits need not be right. Outlast imports the edited files again, and uses the edit only if that
-    gives the wanted cluster. An editor that is registered under the name of a system, such as ``patroni``, also
-    gives the manual steps for changing a running cluster of that system.
+    An editor may propose an edit that turns out to be wrong. Outlast imports the edited files again, and keeps the
+    edit only if they describe the wanted cluster. An editor that is registered under the name of a system, such as
+    ``patroni``, also gives the manual steps for changing a running cluster of that system.
 
     Attributes:
         formats: The names of the importers whose files this editor changes.
-        is_always_strict: Whether, in the system under whose name this editor is registered, ``sync=on`` blocks
-            commits when no standby is left, as ``sync=strict`` does.
+        is_always_strict: Whether this editor's system treats ``sync=on`` like ``sync=strict``, and blocks commits
+            when no standby is left.
     """
 
     formats: tuple[str, ...] = ()

@@ -62,8 +62,8 @@ class PostgresqlEditor(ConfigEditor):
             return ()
         return [
             *_caveats(change),
-            # Use one step per command, because psql -c runs several statements in one transaction, which ALTER SYSTEM
-            # refuses.
+            # Use one step per command. psql -c runs several statements as one transaction, and ALTER SYSTEM cannot
+            # run inside a transaction.
             *(untested(f"On every server, run: {command}") for command in commands),
             untested(f"After changing every server, {_activation(change)}"),
             *flush_steps(change),

@@ -1,4 +1,4 @@
-"""Fault: promotes a standby without telling the cluster manager, so there are two primaries until it notices."""
+"""Fault: promotes a standby directly. There are two primaries until the cluster manager notices."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ class PromoteBehindManager(SqlFault):
             known_names = known if isinstance(known, list) else []
             try:
                 new = [name for name in await _timelines(cluster, target) if name not in known_names]
-            except SqlError as error:  # Its manager may already be restarting it.
+            except SqlError as error:  # The manager may already be restarting the node.
                 return Effect(False, error.message)
             if not new:
                 return Effect(False, f"{target} was not promoted")

@@ -25,7 +25,8 @@ _SLOT: Final = "SELECT 1 FROM pg_replication_slots WHERE slot_name = %s"
 _SLOTS: Final = """
 SELECT slot_name, active_pid FROM pg_replication_slots WHERE slot_type = 'physical' AND active ORDER BY slot_name
 """
-# An active slot cannot be dropped, so its WAL sender is terminated first. The standby reconnects within 0.5 s.
+# An active slot cannot be dropped, so its WAL sender is terminated first. The drop must follow quickly, because the
+# standby reconnects within 0.5 s.
 _DROP: Final = """
 SELECT pg_terminate_backend(active_pid, 1000) FROM pg_replication_slots WHERE slot_name = %s AND active
 """

@@ -127,7 +127,7 @@ async def _go_back(
     view = await cluster.view()
     for node in cluster.spec.nodes:
         if view.node(node.name).lsn is None and cluster.lab.hosts[node.name].is_on:
-            await cluster.start_node(node.name)  # Its manager may already be starting it.
+            await cluster.start_node(node.name)  # The manager may already be starting the node.
     await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
     await _change(cluster, before, contexts, progress)
 

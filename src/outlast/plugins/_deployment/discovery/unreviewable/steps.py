@@ -1,6 +1,6 @@
 """Builds the commands to suggest when the user's files cannot be reviewed as they are.
 
-Each suggestion is a ``NextStep``, which leads to a review or a test by another route.
+Each suggestion is a ``NextStep``. For example, it may copy the real files from the hosts, or test a running cluster.
 """
 
 from __future__ import annotations
@@ -115,7 +115,7 @@ def attach_step(target: str, purpose: str) -> NextStep:
 
 
 def print_command(manager: str, image: str, texts: Iterable[str]) -> str:
-    """Return a command that prints a manager's file inside its container, or "" if its path is not known.
+    """Return a command that prints a cluster manager's configuration in its container, or "" if the path is unknown.
 
     Args:
         texts: The scripts and commands that may name the file.

@@ -44,7 +44,7 @@ _ABOUT_SECRET: Final = re.compile(
     r"|_(?:len|min|max|type|method|mode|format|algorithm|policy|ttl|timeout|age|days|count|retries|expiry|expires"
     r"|lifetime|url|uri|endpoint|env|environment|name|var|field|header|query|authentication|required|enabled|msg|message|usage)_"
 )
-"""Suffixes that make a name describe a secret instead of holding it, as in ``password_file`` or ``token_ttl``."""
+"""Suffixes of settings that only describe a secret, such as ``password_file`` or ``token_ttl``."""
 _OWNER: Final = re.compile(r"_(?:user|username|id|host|server|prefix|ref|status|result|state)_$")
 _NOT_SECRET: Final = re.compile(
     r"^_no_|nopasswd|^_(?:load|import)_credential|pool_passwd|_(?:proxy|fastcgi|first)_pass_$|pub(?:lic)?_?key"
