@@ -19,7 +19,10 @@ from outlast.api.base import ClusterHandle
 from outlast.errors import ConfigError, OutlastError, UnavailableError
 
 _AFTER_DATABASE_SETUP: Final = ("ha_cluster", "_django_setup_unittest")
-"""The earliest fixtures that need the test database. pytest-django adds the second one to every test."""
+"""The fixtures that must be set up after the test database.
+
+pytest-django adds ``_django_setup_unittest`` to every test.
+"""
 
 
 class DjangoPlugin:
@@ -97,8 +100,8 @@ class DjangoPlugin:
 
     def pytest_runtest_call(self, item: pytest.Item) -> None:
         """Make the cluster recover before a TransactionTestCase flushes its tables, which happens in the call phase."""
-        # Set the flag again, because replacing a fixture during setup may have triggered a recovery that cleared
-        # it.
+        # Set the flag again. If pytest tore down an earlier test's fixture during setup, that teardown may have run
+        # ``_recover``, which clears the flag.
         self._is_disturbed |= self._uses_cluster(item)
         if isinstance(case := getattr(item, "instance", None), SimpleTestCase):
             case.addCleanup(self._recover)
@@ -173,8 +176,8 @@ class DjangoPlugin:
     def _uses_cluster(self, item: pytest.Item) -> bool:
         names = getattr(item, "fixturenames", ())
         if not self._changes_settings and "django_db_modify_db_settings" in names and not _commits(item):
-            # The project's fixture makes ha_cluster a dependency of every test that uses the db fixture, so count
-            # only the tests that request ha_cluster directly.
+            # The project's fixture depends on ha_cluster, so ``names`` includes ha_cluster for every test that uses
+            # the db fixture. Count only the tests that request ha_cluster directly.
             return (
                 isinstance(item, pytest.Function) and "ha_cluster" in inspect.signature(item.obj).parameters
             )

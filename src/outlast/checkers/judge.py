@@ -43,9 +43,9 @@ def checkers_for(
 ) -> tuple[Checker, ...]:
     """Return the checkers for a model, cheapest first.
 
-    The consistency level describes transactions, so single-object models such as register and mutex ignore it
-    and are always checked for linearizability. For queue, counter and set, a level below strict
-    serializability checks only their invariants.
+    The consistency level describes transactions. Single-object models such as register and mutex ignore the level,
+    and are always checked for linearizability. If the level is below strict serializability, the queue, counter and
+    set models are checked only for their invariants.
 
     Args:
         initial: The value of registers and counters before the history begins, as in ``judge``.

@@ -16,7 +16,7 @@ from outlast.config.traits import offered
 from outlast.registry import Registry
 
 OFFLINE: Final = "offline"
-"""The pydantic validation context for the cluster or drill of a stored run, which is read but never run.
+"""The pydantic validation context for reading a stored run's cluster spec or drill without running it.
 
 In this context, a setting may name a system, route or service whose plugin is not installed.
 """
@@ -35,7 +35,7 @@ class _StoredName(str):
 class OneOf:
     """A pydantic annotation that accepts only the strings that ``names`` yields.
 
-    Validation stops iterating at the first match, so that later names need not be looked up.
+    ``names`` may look up its strings lazily. Validation stops at the first match, which saves the remaining lookups.
     """
 
     names: Callable[[], Iterable[str]]

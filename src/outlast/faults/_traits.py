@@ -12,10 +12,10 @@ TRACELESS: Final = frozenset(
         *(Mechanism.FILTER, Mechanism.QUEUE, Mechanism.BANDWIDTH, Mechanism.SOCKET),
     }
 )
-"""The mechanisms of faults that change no file, clock or resource limit.
+"""The fault mechanisms that change no file, clock or resource limit.
 
-A lab can be reused after such a fault. With other mechanisms, Outlast cannot verify that healing left nothing
-behind.
+A lab can be reused after a fault with such a mechanism. For other mechanisms, Outlast cannot verify that healing left
+nothing behind.
 """
 
 CPU_BOUND: Final = ("process_kill", "switchover")

@@ -102,8 +102,8 @@ async def _resolve_one(
 def check_link_target(target: str, params: Mapping[str, JSON]) -> None:
     """Raise ConfigError if a fault cannot be applied to a ``link:a-b`` target. Other targets always pass.
 
-    The link determines the fault's ``peers`` parameter. The fault must therefore have that parameter, and it must
-    still be "all".
+    The link target sets the fault's ``peers`` parameter. So the fault must have a ``peers`` parameter, and the user
+    must have left it at "all".
     """
     if not target.startswith(LINK):
         return

@@ -31,7 +31,7 @@ FORMAT: Final = "outlast-campaign"
 VERSION: Final = 1
 DRILL: Final = "drill"
 SYSTEM: Final = "system"
-"""``DRILL`` and ``SYSTEM`` are the two special keys in the ``key=value`` pairs that define a group of runs (a cell).
+"""``DRILL`` and ``SYSTEM`` are special keys in a cell, the ``key=value`` pairs that define a group of runs.
 
 ``DRILL`` selects the drill, and ``SYSTEM`` selects the preset or cluster file. Any other key is a setting.
 """

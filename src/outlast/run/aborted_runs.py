@@ -39,7 +39,7 @@ from outlast.systems.base import Cluster
 
 @dataclass(frozen=True, slots=True)
 class Unjudged:
-    """What is known about a run that ended before its history could be checked, so that it can still be stored.
+    """The data needed to store a run that ended before its history could be checked.
 
     Attributes:
         began_ns: The monotonic time at which the run began.

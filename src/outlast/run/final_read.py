@@ -100,7 +100,7 @@ def _restorer(drill: DrillSpec, cluster: Cluster) -> ReadsRestores:
 def _stand_in(cluster: Cluster) -> Workload:
     """Return the first registered workload that can connect to the cluster, or else a plain ``RoutedWorkload``.
 
-    A drill that has no workload borrows the result's ``read_back`` method to compare the nodes' data.
+    A drill without a workload still compares the nodes' data. It uses the returned workload's ``read_back`` for that.
     """
     for workload in WORKLOADS.values():
         with suppress(UnavailableError):

@@ -38,7 +38,8 @@ READ_BYTES_MAX: Final = 64 << 20
 PAUSE_NS: Final = 12 * NS_PER_S
 """The longest pause across which repeats of a line are merged, in nanoseconds.
 
-After a longer pause, the line is a new event. Patroni repeats its lines every 10 s by default.
+After a longer pause, the line is a new event. The limit is just above the 10 s at which Patroni repeats its lines by
+default.
 """
 
 _LINE: Final = re.compile(

@@ -1,7 +1,7 @@
 """Lets consecutive status queries (probes) of a server reuse one connection.
 
 A reused connection would hide that a server refuses new connections. Connections are therefore reused only inside a
-``keeping_probes`` block, and each check for recovery must start with new connections.
+``keeping_probes`` block. Code that checks whether a cluster has recovered must start a new block.
 """
 
 from __future__ import annotations

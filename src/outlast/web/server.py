@@ -34,7 +34,7 @@ class _Server(uvicorn.Server):
 
 
 def read_token(path: Path) -> str:
-    """Return the token in a file that only its owner can read. Raises ConfigError for any other file."""
+    """Return the token in a file. Raises ConfigError if the file is unreadable, not private, or has no valid token."""
     try:
         mode = path.stat().st_mode
         token = path.read_text().strip()
@@ -96,7 +96,8 @@ async def serve(port: int, token: str, ready: Callable[[str], None]) -> None:
         ready(f"http://{ADDRESS}:{bound}/")  # early connections wait in the socket's backlog
         await asyncio.shield(work)
     finally:
-        # Streams never end by themselves: end them first, then let the server finish.
+        # The pages' event streams never end by themselves, and the server would wait for them. So end the streams
+        # first.
         await app.state.hub.end()
         server.should_exit = True
         await work

@@ -24,9 +24,10 @@ It is True if the check reports the downtime of new connections, and not that of
 """
 
 SAME_OUTAGE_S: Final = 1.0
-"""The margin, in seconds, within which the downtime of new connections and that of the workload count as the same.
+"""Two downtime figures count as the same outage if they differ by at most this many seconds.
 
-Within this margin the workload's figure is preferred, because it is more precise.
+One figure is for new connections, and the other is for the workload's sessions. For the same outage, the check
+prefers the workload's figure, which is more precise.
 """
 
 
@@ -74,8 +75,8 @@ def longest_connect_gap(history: History) -> ConnectGap | None:
 def _counted_gaps(history: History) -> list[ConnectGap]:
     """Return the gaps between committed connection attempts, from the first fault to the end of the workload.
 
-    The workload's own downtime is measured over the same period. The list starts with a gap of zero length, so it is
-    never empty.
+    This period is also the one in which the workload's downtime is measured. An extra gap of zero length comes first,
+    so that the list is never empty.
     """
     begin_ns = max(history.start_ns, min((fault.started_ns for fault in history.faults), default=0))
     return [ConnectGap(begin_ns, begin_ns, True)] + [
@@ -88,9 +89,9 @@ def _counted_gaps(history: History) -> list[ConnectGap]:
 def _gaps(history: History) -> Iterator[ConnectGap]:
     """Yield the gap between each two consecutive connection attempts that committed.
 
-    A gap starts with the first attempt after the earlier commit. It ends with the later commit, less the interval
-    between the start of the last failed attempt and the start of the successful one. Connecting may have been
-    possible during all of that interval.
+    A gap starts with the first attempt after the earlier commit, and runs to the later commit. Connecting may have
+    become possible just after the last failed attempt started. The gap is therefore shortened by the time from the
+    start of that attempt to the start of the successful one.
     """
     failed: list[ConnectionAttempt] = []
     committed_ns = 0

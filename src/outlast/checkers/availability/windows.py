@@ -47,7 +47,7 @@ def _settled(history: History, healed_ns: int, lag_max_s: float) -> int:
             late.discard(seen.node)
         else:
             late.add(seen.node)
-        # One former standby may have become the primary, which reports no lag for itself. It is therefore enough if
+        # One former standby may have become the primary, whose lag is no longer sampled. It is therefore enough if
         # all nodes but one are streaming.
         if len(streaming) >= len(wanted) - 1 and not late:
             return seen.at_ns

@@ -69,8 +69,8 @@ def _is_unwanted_failover(finding: Finding) -> bool:
 def _advice_for(finding: Finding, rules: Sequence[CauseRule], history: History) -> list[RemedyPart]:
     """Return the pieces of advice for the cause that was identified for a finding.
 
-    The cause names its rule by ID. Several rules may share that ID, so only those that explain one of the finding's
-    symptoms are used.
+    The cause names its rule by ID, but several rules may share an ID. A rule's advice is used only if the rule also
+    explains one of the finding's symptoms.
     """
     named = [rule for rule in rules if finding.cause and rule.id == finding.cause.rule]
     if not named:

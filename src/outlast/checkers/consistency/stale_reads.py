@@ -108,8 +108,8 @@ def _missed_the_standbys(history: History, reads: Mask) -> bool:
         own = [seen for seen in samples if code >= 0 and seen.node == ops.node_names[code]]
         if not own:
             return False
-        # A change of role is sampled late, so a read counts as served by a standby only if the node was a standby
-        # in the samples before and after the read.
+        # A node's role can change between two samples. So a read counts as served by a standby only if the node was a
+        # standby in both the sample before the read and the sample after it.
         moments_ns = ops.complete_ns[reads & (ops.node == code)]
         for place in np.unique(np.searchsorted([seen.at_ns for seen in own], moments_ns)).tolist():
             if all(seen.role != "primary" for seen in own[max(0, place - 1) : place + 1]):

@@ -38,7 +38,7 @@ LAB_BYTES: Final = 1 << 30
 ROOMY_SHARE: Final = 0.7 * WANTED_SHARE_MAX
 """The CPU pressure below which there is room for more labs."""
 START_GAP_S: Final = 12.0
-"""When there are more labs than cores, their starts are this many seconds apart, divided by the number of cores.
+"""When there are more labs than cores, labs start ``START_GAP_S / cores`` seconds apart.
 
 Labs that started together would all need the CPU at the same time, and then all be idle at the same time.
 """
@@ -197,7 +197,7 @@ def _places_by_memory() -> int:
 def _document(out: bytes, folder: Path) -> dict[str, Any] | None:
     """Return the report that a run printed, or None if its output is not JSON.
 
-    If an error ended the run after its first fault, return the stored report instead.
+    If the run printed an error but had already injected a fault, return the run's stored report instead.
     """
     try:
         printed: dict[str, Any] = json.loads(out)

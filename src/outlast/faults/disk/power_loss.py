@@ -1,9 +1,11 @@
 """Simulates a power loss that stops both the host and its disks, and discards every write that was not fsynced.
 
-The disks are stopped first, then the network is disconnected, and then all processes are killed. In the short
-time between these steps, a server that acknowledges only durable writes cannot acknowledge anything new,
-because its fsync fails. Writes that a server acknowledged before they were durable are missing when the host
-boots. If the network were disconnected first, a sync in progress would still have time to complete.
+The fault stops the disks, then disconnects the network, and then kills all processes. The disks come first, because a
+sync in progress could otherwise complete while the network is being disconnected.
+
+Once the disks have stopped, fsync fails. A server that acknowledges only durable writes therefore acknowledges
+nothing new during the remaining steps. If a server acknowledged writes before they were durable, those writes are
+missing when the host boots.
 """
 
 from __future__ import annotations

@@ -1,10 +1,8 @@
 """Builds operations from the history formats of the checkers Plume, DBCop and Cobra.
 
-These formats have sessions of transactions, but no timestamps.
-
-These histories order transactions only within a session. All transactions are therefore made to overlap, and
-each session's order is kept as the order of its invocations. Consistency levels that depend on real time then
-have no real-time order to check.
+These formats order the transactions within each session, but have no timestamps. To avoid inventing a real-time
+order, this module invokes every transaction before it completes any. The order of the invocations preserves each
+session's order.
 """
 
 from __future__ import annotations

@@ -84,9 +84,11 @@ class OwnNet:
     def _plug(self, plugged: bool) -> messages.Message:
         """Connect or disconnect the host's network link.
 
-        A disconnected host stops answering ARP, so its peers soon find the address unreachable, as they would
-        if a real server had disappeared. Clients outside the lab connect through Docker's proxy over
-        loopback, where they would never time out, so their connections are reset explicitly.
+        A disconnected host stops answering ARP, so its peers soon find the address unreachable, as they would if a
+        real server had disappeared.
+
+        Clients outside the lab connect over loopback to Docker's proxy. Those loopback connections would never time
+        out, so this method resets the connections that come from outside.
         """
         if not plugged:
             outside = _gateway()

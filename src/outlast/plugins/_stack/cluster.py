@@ -145,7 +145,7 @@ class StackCluster(HostControl, FeaturedServers):
                 continue
             self._ways[node] = host, port
             if self._recordings is not None:
-                # The caller's next query reports a broken connection.
+                # Ignore errors here. If the connection is broken, the caller's next query reports that.
                 with contextlib.suppress(psycopg.Error, OSError):
                     ((started,),) = await views.fetch_within(connection, f"SELECT {SERVER_START}", timeout_s)
                     note_servers(self._recordings, {started: node})
@@ -317,7 +317,7 @@ class StackCluster(HostControl, FeaturedServers):
         return drill
 
     async def within_limits(self, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
-        """Await ``work``, which is a run. Then record any unsupported commands and failing archivers that it revealed.
+        """Await the run ``work``. Then record any unsupported commands and failing archivers that the run revealed.
 
         Each server's start time is recorded during the run. Behind a pooler on the same host, the start time is the
         only way to tell which server a client reached.

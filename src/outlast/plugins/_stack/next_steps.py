@@ -63,7 +63,7 @@ def unreviewable_beside(found: UserClusters) -> Unreviewable | None:
 def instead_of_translating(sources: Sequence[str]) -> str:
     """Return advice on how to test the cluster as the user's deployment tool builds it, or "" if there is none.
 
-    Without that, Outlast tests only a cluster file that it has translated from `sources`.
+    Unless the user follows this advice, Outlast tests only the cluster file that it has translated from `sources`.
     """
     for file in filter(os.path.isfile, sources):
         if step := as_deployed_step(format_of(file) or "", Path(file)):
@@ -92,11 +92,11 @@ def naming_next_steps(sources: Sequence[str], *, is_translating: bool) -> Iterat
 def with_next_steps(error: ConfigError, sources: Sequence[str], *, is_translating: bool) -> ConfigError:
     """Return `error` with advice on what to run instead, or unchanged if no advice applies.
 
-    If `sources` hold no configuration of a cluster manager, the message may also be replaced by one that says what
-    kind of files they are.
+    If `sources` hold no configuration of a cluster manager, the message may also be replaced. The new message says
+    what kind of files `sources` are.
 
-    `is_translating` is true if an importer raised the error. The message is then kept if it is about a main input
-    file in a format that can be imported.
+    `is_translating` is true if an importer raised the error. An importer's message is kept if it concerns a main
+    input file and that file's format can be imported.
     """
     if not _is_about_files(error, sources):
         return error

@@ -31,7 +31,7 @@ from outlast.units import NS_PER_S
 
 TIMEOUT_S: Final = 45.0
 _BEFORE_S: Final = 30.0
-"""The seconds of log to copy from before the run, because some rules that interpret logs need the last earlier line."""
+"""How many seconds of log to copy from before the run. Some log rules need the last match before the run began."""
 _ZONE_STEP_S: Final = 900
 _JOURNAL_LINE: Final = re.compile(
     r"(?P<at>\d+\.\d+) \S+ (?P<program>[^\s\[:]+)(?:\[(?P<pid>\d+)\])?: (?P<text>.*)"
@@ -92,7 +92,7 @@ class HostLogs:
         return {path.stem: path for path in sorted((self._folder / host).glob("*.log"))}
 
     async def find_sources(self) -> None:
-        """Find the log sources before a run, because a stopped or restarted program no longer reveals them."""
+        """Find the log sources before a run. They are found from running processes, which a fault may stop."""
 
         async def find(host: str) -> None:
             with contextlib.suppress(HostError):  # collect reports the error later
@@ -159,7 +159,8 @@ class HostLogs:
         return sources
 
     async def _copy(self, host: str, since_ns: int, notes: list[str]) -> None:
-        # Query the machine first and ignore the answer. This detects a connection that a reboot has broken.
+        # A reboot may have broken the connection to the machine. This throwaway query detects that, so that the calls
+        # below use a new connection.
         with contextlib.suppress(HostError):
             await self._machines.state(host)
         sources, agent = await self._find_sources(host), await self._machines.agent(host)

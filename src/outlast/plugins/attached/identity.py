@@ -1,9 +1,10 @@
-"""Checks that the addresses of an attached cluster still lead to it. Every action calls ``verify`` first.
+"""Checks that an attached cluster's addresses still lead to that cluster. Every action calls ``verify`` first.
 
-The servers are queried over SQL, and must report the system identifier that was pinned when the cluster was
-attached. A clone has the same identifier, so that is not enough. Outlast also acts through the cluster manager's
-API and through its access to the nodes' machines, such as SSH. Each of these implements ``Witness``, and must prove
-that it leads to exactly these servers.
+The servers are queried over SQL, and must report the system identifier that was pinned when the cluster was attached.
+That is not enough, because a clone has the same identifier.
+
+Outlast also acts through the cluster manager's API and through machine access, such as SSH. The API and the machine
+access each implement ``Witness``. A witness must prove that it leads to exactly the servers that answered over SQL.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ class WrongTargetError(UnavailableError):
 
 @dataclass(frozen=True, slots=True)
 class ServerIdentity:
-    """The values that identify a server. A value that the user may not read is empty.
+    """The values that identify a server. A value is empty if the database user lacks permission to read it.
 
     Attributes:
         started: The postmaster's start time, which distinguishes the server from its clones.
@@ -183,7 +184,8 @@ class IdentityCheck:
         """
         reached = await identify(dsn)
         self._check_system_id("the client connection string", reached)
-        # Check only a primary, because a proxy may send a read to a standby that is not attached.
+        # Compare start times only if the connection reached a primary. A proxy may legitimately send a read to a
+        # standby that is not an attached node.
         if not reached.is_standby and all(
             server.started_otherwise(reached.started) for server in servers.values()
         ):

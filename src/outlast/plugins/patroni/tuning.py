@@ -1,4 +1,4 @@
-"""The Patroni timeout that ``outlast tune`` varies (ttl), and the stall of the primary that each value tolerates."""
+"""Defines how ``outlast tune`` varies Patroni's ttl, and how long the primary may stall at each ttl."""
 
 from __future__ import annotations
 
@@ -26,8 +26,9 @@ def _timing(spec: ClusterSpec, ttl: int) -> Timing:
 def _rule(spec: ClusterSpec) -> tuple[float, float]:
     """Return two limits, in seconds, on a stall of the primary.
 
-    A stall below the first limit never causes a failover, and a stall above the second always does. The
-    leader renews its key every loop_wait, and another node takes an expired key in its next HA cycle.
+    A stall below the first limit never causes a failover, and a stall above the second always does. The leader renews
+    its key every loop_wait, so the key may be up to loop_wait old when the stall begins. After the key expires,
+    another node may need up to loop_wait to take it.
     """
     timing = settings.timing(spec)
     return timing.ttl - timing.loop_wait, timing.ttl + timing.loop_wait

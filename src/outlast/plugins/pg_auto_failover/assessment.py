@@ -34,16 +34,16 @@ def replication_mode(spec: ClusterSpec) -> ReplicationMode:
 
 
 class KeeperFailures(FailureCatalog):
-    """The failures to test on pg_auto_failover, which add those of the monitor and pg_autoctl to the standard set."""
+    """The failures to test on pg_auto_failover: the standard ones, plus failures of the monitor and pg_autoctl."""
 
     restarts_postgres = True
 
     def unseen_loop_s(self) -> float:
         """Return the period, in seconds, of the loop that detects a failed primary.
 
-        The period is normally 1 s, because pg_autoctl reports to the monitor every second. But if detection takes
-        longer than ``node_considered_unhealthy_timeout``, the monitor's health check is the slower part. The result
-        is then ``health_check_period``, but at least 1 s.
+        The monitor declares a primary unhealthy only when pg_autoctl's reports have stopped and the health check has
+        failed. The slower of the two sets the period. pg_autoctl reports every second, and the health check runs
+        every ``health_check_period``. The result is at least 1 s.
         """
         pace = settings.pace(self.spec)
         is_slower = settings.detection_s(self.spec) > pace["node_considered_unhealthy_timeout"] / 1000
@@ -166,7 +166,8 @@ class KeeperRemedies(RemedyCatalog):
     def faster_standby_loss(self) -> Iterator[Remedy]:
         """Yield remedies for commits that stall after a standby is lost. They are the same as for a slow failover.
 
-        The same timeouts apply, because commits wait for the last standby until the monitor marks it as unhealthy.
+        When the last standby is lost, commits wait until the monitor marks that standby as unhealthy. The monitor
+        uses the same timeouts to detect a failed primary.
         """
         return self.faster_failover()
 

@@ -267,7 +267,7 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         await keeper.start(self.spec, host, keeper.node_words(self.spec, node, host.folder / "data"))
         await self.wait_until_streaming(node.name)
         await keeper.set_time_outs(self.spec, host)
-        # restore number-sync-standbys, which the monitor raises when a second standby joins
+        # The monitor raises number-sync-standbys when a second standby joins, so set the configured value again.
         await self.set_sync()
         await self._wait_until_settings_applied()
 

@@ -53,8 +53,8 @@ class Operator:
 
     async def _look(self) -> None:
         cluster = self._cluster
-        # Wait for any switchover to end. During a switchover, the primary stops accepting writes and loses
-        # its standbys, which must not be mistaken for a failure.
+        # Wait for any switchover to end. During a switchover, the primary stops accepting writes and loses its
+        # standbys. The operator must not mistake those symptoms for a failure.
         async with cluster.leadership.held():
             pass
         view, record = await cluster.view(), cluster.leadership.read()

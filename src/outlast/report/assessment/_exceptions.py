@@ -25,8 +25,8 @@ def listed_failures(assessment: Assessment) -> list[TestedFailure]:
 def remaining_risks(assessment: Assessment) -> list[TestedFailure]:
     """Return the failure scenarios whose downtime no setting can prevent.
 
-    The findings are checked too, because assessments from older versions set ``remaining_risk`` only on
-    findings.
+    Assessments from older versions set ``remaining_risk`` on a scenario's findings, and not on the scenario itself.
+    This function therefore checks both.
     """
     marked = [finding for finding in assessment.findings if finding.remaining_risk]
     titles = {title for finding in marked for title in (finding.failure, *finding.other_failures)}
@@ -55,8 +55,8 @@ def intended_waits(assessment: Assessment) -> list[str]:
 def longest_judged_s(failures: Iterable[TestedFailure]) -> float | None:
     """Return the longest time that was compared with the RTO, or None if no time was measured.
 
-    For each failure scenario, the compared time is ``recovery_s``, the part of the outage after the fault was
-    healed. If the scenario has no such figure, it is the whole downtime.
+    A scenario's ``recovery_s`` is compared with the RTO. That figure is the part of the outage after the fault was
+    healed. If a scenario has no ``recovery_s``, its whole downtime is compared instead.
     """
     figures = (failure.outage_s if failure.recovery_s is None else failure.recovery_s for failure in failures)
     return max((figure_s for figure_s in figures if figure_s is not None), default=None)

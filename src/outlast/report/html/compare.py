@@ -188,7 +188,7 @@ def _parts(kept: ComparedRun) -> dict[str, str]:
 
 
 def _kinds(kept: list[ComparedRun]) -> tuple[str, list[str]]:
-    """Return a description of the setup that all runs share, and a label for each run with the rest of its setup."""
+    """Return a description of the setup that all runs share, and a label for each run that shows how it differs."""
     parts = [_parts(side) for side in kept]
     names = list(dict.fromkeys(name for split in parts for name in split))
     common = [name for name in names if len({split.get(name) for split in parts}) == 1]

@@ -81,8 +81,8 @@ def read_statements(source: Source) -> dict[str, FileSetting]:
         if key.startswith("-"):
             flags[option_name(key)] = setting
             continue
-        # Remember a variable for later substitution only if its value refers to no other variable, because nested
-        # references could grow without limit.
+        # Remember a variable for later substitution only if its value refers to no other variable. Nested references
+        # could otherwise expand to a value of unlimited length.
         if "$" not in statement.value:
             variables[key] = value
         if key.startswith("ETCD_"):

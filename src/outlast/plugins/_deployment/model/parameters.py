@@ -71,7 +71,7 @@ class ServerParameters:
         return as_boolean(self.string(name))
 
     def choice(self, name: str) -> str:
-        """Return an enumeration's value in lower case, with ``on`` and ``off`` for every spelling of those."""
+        """Return an enum's value in lower case. Booleans such as ``yes`` and ``0`` become ``on`` and ``off``."""
         return {True: "on", False: "off", None: self.string(name).lower()}[self.boolean(name)]
 
     def number(self, name: str) -> float | None:

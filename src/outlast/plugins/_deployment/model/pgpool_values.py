@@ -175,8 +175,8 @@ def is_flags(key: str) -> bool:
 def likely_meant(word: str, known: Sequence[str]) -> list[str]:
     """Return the known words that ``word`` abbreviates or misspells.
 
-    If ``word`` is a known word followed by ``_`` and more text, the list is empty, because it may be valid in a
-    newer release.
+    The list is empty if ``word`` is a known word followed by ``_`` and more text. Such a word may be valid in a newer
+    release.
     """
     by_lower_case = {name.lower(): name for name in known}
     word = word.strip().lower()

@@ -1,4 +1,4 @@
-"""The values of a Kubernetes resource, some of which are unknown until it is rendered."""
+"""Reads the values of a Kubernetes resource. A value is unknown if a template or an overlay may still change it."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from outlast.plugins._deployment.formats.manifests import ManifestResource
 from outlast.plugins._deployment.formats.settings import MANIFEST, FileSetting
 
 _OTHER_PLACEHOLDER: Final = re.compile(r'<[^<>\n]+>|\{(?!\s*")[^{}\n]*\}|%(\(\w+\))?[sd]\b|^ENC\[|\$\{')
-"""Matches the placeholders of tutorials and format strings, and SOPS-encrypted values, but not a JSON object."""
+"""Matches placeholders such as ``<name>``, ``{name}`` and ``%s``, and SOPS-encrypted values, but no JSON object."""
 _QUANTITY: Final = re.compile(r"(\d{1,20}(?:\.\d+)?)(?:([kKMGTP])(i?))?")
 
 
@@ -129,7 +129,10 @@ class ResourceValues:
                 continue
 
     def unknown_below(self, *path: str | int) -> Iterator[UnknownValueError]:
-        """Yield an error for each setting of a section whose final value is unknown, even if only a patch adds it."""
+        """Yield an error for each setting in the section at ``path`` that has an unknown final value.
+
+        This includes settings that are absent from the resource, but that a patch may add.
+        """
         section = self.resource.get(*path)
         patched = [change.path for change in self.changes if change.path[: len(path)] == path]
         keys = [

@@ -1,6 +1,7 @@
 """Implements sudo, systemctl and similar commands for a sandboxed lab host.
 
-On such a host these commands are ``client.py``, which forwards them to the init process, where this module runs.
+On such a host, each of these commands runs ``client.py``. That script forwards the command to the host's init
+process, where this module runs. sudo and su check no permissions.
 
 sudo and su check no permissions.
 """
@@ -70,7 +71,8 @@ async def carry_out(manager: ServiceManager, argv: list[str], caller: Launch) ->
                 return await processes.exit_of(
                     processes.spawn(shell, Launch(caller.streams, caller.env["USER"], "~"))
                 )
-            # Shield the command from cancellation, because it may stop the service that called it.
+            # A service may run systemctl to stop itself, which kills the caller and cancels this task. The shield
+            # lets the command finish.
             case "systemctl" | "service":
                 words = arguments if name == "systemctl" else arguments[::-1]
                 status, text = await asyncio.shield(_systemctl(manager, words))

@@ -174,7 +174,7 @@ def _require_inside(site: LooseSite, file: LooseFile, path: Path) -> None:
 def _subnet(site: LooseSite, node: Container) -> IPv4Network:
     """Return the subnet that the project declares, or else one that Docker could choose.
 
-    Among the latter, a subnet that the user's pg_hba rules admit is preferred.
+    When choosing a subnet, prefer one that the user's pg_hba rules admit.
     """
     declared = as_mapping(node.project.model.get("networks"))
     networks = [declared.get(name) for name in node.service.get("networks") or ["default"]]
@@ -256,7 +256,7 @@ class _ContainerHost:
         }
 
     def note_shared_volumes(self, hosts: Sequence[_ContainerHost]) -> None:
-        """Record each volume that the containers share, such as a WAL archive, because the lab's hosts do not."""
+        """Record each volume that containers share, such as a WAL archive. In the lab, each host has its own copy."""
         data = self.container.env.get(_DATA_VARIABLE, "")
         for target, mount in as_mapping(self.container.service.get("volumes")).items():
             source = mount.get("path") or mount.get("volume")

@@ -33,7 +33,7 @@ def backends(site: LooseSite) -> list[list[str]]:
 
 
 def learn_addresses(site: LooseSite) -> None:
-    """Record the virtual IP addresses, and treat the name on each HAProxy ``server`` line as a name for its address."""
+    """Record the virtual IP addresses, and the host names that HAProxy's ``server NAME ADDRESS`` lines imply."""
     mark_parts(site)
     for server in (server for servers in server_lists(site) for server in servers):
         if ADDRESS.fullmatch(server.host) and remote([server.host]) and "." not in server.name:
@@ -212,8 +212,8 @@ def _place_keepalived(site: LooseSite) -> None:
 def _pooler_hosts(site: LooseSite) -> list[StackHost]:
     """Return the hosts that must run PgBouncer, or [] if the files do not show that.
 
-    These are the hosts to which HAProxy connects on PgBouncer's port. Failing that, if PgBouncer connects only to
-    its own host, it must run beside what it connects to: HAProxy or the database nodes.
+    If HAProxy connects to some hosts on PgBouncer's port, those hosts run PgBouncer. Otherwise, if PgBouncer connects
+    only to localhost, it must share a host with its upstream, which is HAProxy or a database node.
     """
     for file in site.of("pgbouncer"):
         pooler = pgbouncer_in(file.source)
@@ -261,8 +261,8 @@ def _with_line(file: LooseFile, line: str) -> LooseFile:
 def _supply_auth_files(site: LooseSite) -> None:
     """Add an ``auth_file`` to PgBouncer's files if none of them has an ``auth_*`` setting.
 
-    Without any such setting, PgBouncer would admit nobody, so the login settings must have been removed from the
-    files.
+    A PgBouncer without any such setting would admit nobody. The user's real PgBouncer presumably admits clients, so
+    the login settings must have been removed from these copies of the files.
     """
     for pooler in (pgbouncer_in(file.source) for file in site.of("pgbouncer")):
         if not pooler.is_complete or any(name.startswith("auth_") for name in pooler.settings.entries):

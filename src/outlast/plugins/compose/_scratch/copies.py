@@ -28,7 +28,7 @@ _RECOVERY_S: Final = 30.0
 
 
 class ProjectCopy:
-    """Starts and replaces the temporary copy of a Compose project, and attaches it as a lab of the same name.
+    """Manages the temporary copy of a Compose project, and attaches the copy as a lab with the copy's name.
 
     Attributes:
         folder: The lab's directory. Its files may hold passwords, and are removed with the lab.

@@ -1,4 +1,4 @@
-"""Decides whether a temporary copy of a Compose project needs other subnets, because the project's are in use."""
+"""Decides whether a temporary copy of a Compose project must move off subnets that this machine already uses."""
 
 from __future__ import annotations
 

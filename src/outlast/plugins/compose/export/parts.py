@@ -69,8 +69,8 @@ class ComposeExport:
     Attributes:
         parts: A function that returns the system's parts, with a container for each node. Its second argument maps
             additional roles to their password variables.
-        service: The kind of supporting service in the cluster spec for which ``parts`` also returns containers, if
-            any.
+        service: A kind of supporting service, or None. ``parts`` also returns containers for the cluster spec's
+            services of this kind.
     """
 
     parts: Callable[[ClusterSpec, Mapping[str, str]], Parts]

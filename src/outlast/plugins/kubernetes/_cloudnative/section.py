@@ -1,4 +1,4 @@
-"""Defines the ``cloudnative`` section of a cluster spec, with what an assessment read from a CloudNativePG resource.
+"""Defines a cluster spec's ``cloudnative`` section, which holds settings read from a CloudNativePG resource.
 
 Every command imports this module, so keep it small.
 """

@@ -79,8 +79,9 @@ class PlainPatroni(SelectedPods):
         """
         container = pod.container(self.container_of(pod))
         kind, owner = owner_of(pod)
-        # A pooler or a client may share Patroni's labels, variables or image. So a pod without Patroni's status
-        # annotation is rejected if a ReplicaSet owns it, or if it shows too few signs of Patroni.
+        # A pooler or a client may share Patroni's labels, variables or image, but lacks Patroni's status annotation.
+        # Without that annotation, a pod counts only if no ReplicaSet owns it and it shows signs of Patroni. A pod
+        # with an owner needs one sign, and a pod without an owner needs two.
         if not _status(pod) and (kind == "ReplicaSet" or _signs(pod, container)[0] < (1 if kind else 2)):
             return ""
         variables = stated_variables(pod, container)

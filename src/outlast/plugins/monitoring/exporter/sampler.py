@@ -29,7 +29,7 @@ class Sampler:
     """Runs the probes and keeps their latest results in ``state``.
 
     Args:
-        folder: The directory of the lab host on which the exporter runs. A file in it points to the lab's latest run.
+        folder: The directory of the exporter's lab host. ``read_live`` finds the lab's latest run from there.
     """
 
     def __init__(self, config: ExporterConfig, folder: Path) -> None:

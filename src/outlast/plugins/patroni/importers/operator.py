@@ -1,6 +1,6 @@
 """Imports Kubernetes manifests of the Zalando, Crunchy, Percona and CloudNativePG operators.
 
-Source: the manifest references and the source of Zalando's postgres-operator, Spilo and Crunchy's PGO.
+Sources: the operators' manifest references, and the code of Zalando's postgres-operator, Spilo and Crunchy's PGO.
 """
 
 from __future__ import annotations

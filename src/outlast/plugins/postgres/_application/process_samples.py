@@ -59,7 +59,8 @@ class ProcessSample(TypedDict):
 
     Attributes:
         executables: The number of running processes for each executable.
-        drivers: The database drivers of the processes that this sample was the first to find with a connection.
+        drivers: The database drivers that this sample detected. Each process is checked once, when it is first
+            seen with a connection.
         error: Why the connections could not be listed, or "".
     """
 
@@ -90,7 +91,7 @@ class _Tracked:
     deliveries: int = 0
     """The number of samples in which the connection received small messages since it last sent anything.
 
-    The first of these may be only a slow reply.
+    One such sample may be just a slow reply to a query, so ``is_notified`` requires at least two.
     """
     pid: int = 0
     owner: tuple[str, str] | None = None
@@ -138,9 +139,9 @@ class _ProcessSampler:
         earlier, self._drivers = self._tracked, set()
         self._tracked = {found.inode: earlier.get(found.inode) or _Tracked(found, at_ns) for found in current}
         lasting = [found for found in current if found.inode in earlier]
-        # Normally, owners are looked up only when a connection has lasted for two samples. Until some process has
-        # been checked for its database driver, look them up in every sample, so that the driver of a program with
-        # only short connections is detected too.
+        # Normally, owners are looked up only when a connection has lasted for two samples. A program with only short
+        # connections would then never have its database driver detected. So look up the owners in every sample until
+        # one process has been checked for drivers.
         if not self._examined or any(earlier[found.inode].owner is None for found in lasting):
             self._find_owners(processes)
         connections = [self._updated(found, at_ns) for found in lasting]
@@ -155,8 +156,8 @@ class _ProcessSampler:
     def _find_owners(self, processes: Mapping[int, _ProgramProcess]) -> None:
         """Find the process that owns each new connection, and detect that process's drivers.
 
-        A forked child inherits its parent's connections, so the owner is the process with the lowest PID that has the
-        socket.
+        A forked child inherits its parent's connections, so several processes may have the same socket. The process
+        with the lowest PID is usually the parent, and counts as the owner.
         """
         unowned = {inode: tracked for inode, tracked in self._tracked.items() if tracked.owner is None}
         for pid, process in sorted(processes.items()) if unowned else ():
@@ -223,7 +224,7 @@ def _command_name(pid: int) -> str:
         )
     except OSError:
         return "a process that has exited"
-    # Use only the first word, because a process that sets its own title may change the rest.
+    # Use only the first word of argv[0]. A process that sets its own title may keep changing the rest of argv[0].
     words = [Path(program.partition(" ")[0]).name.rstrip(":")]
     for argument in arguments[: _NAME_WORDS - 1]:
         name = argument if "://" in argument else Path(argument).name

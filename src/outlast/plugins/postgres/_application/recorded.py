@@ -79,8 +79,8 @@ def with_commits(
     is_open = (
         measured.gaps or measured.unrecorded or any(_error(transaction) == UNCERTAIN for transaction in own)
     )
-    # Comparing IDs does not settle whether every uncertain commit survived, because the user's stored_ids query may
-    # cover only some of the program's tables.
+    # The check of acknowledged IDs does not show that every uncertain commit survived. It relies on the user's
+    # stored_ids query, which may cover only some of the program's tables.
     if is_open and record.ids and record.ids.acked:
         record = replace(
             record, unchecked=(*record.unchecked, "uncertain commits that stored_ids does not cover")

@@ -130,7 +130,8 @@ def check_adverts(deployment: Deployment) -> Iterator[Problem]:
             compared.append(_compared(peers, "advert_int", lambda peer: peer.advert_interval_s))
             if len({peer.authentication[0] for peer in peers}) > 1:
                 compared.append(_compared(peers, "auth_type", lambda peer: peer.authentication[0]))
-            else:  # Compare the passwords in hex, because differing() would treat "a/" and "a" as equal.
+            else:
+                # Compare the passwords in hex, because differing() strips slashes from both ends of a value.
                 compared.append(
                     _compared(peers, "auth_pass", lambda peer: peer.authentication[1].encode().hex())
                 )

@@ -173,9 +173,11 @@ def check_partly_discarded(deployment: Deployment) -> Iterator[Problem]:
 def check_restored_archive(deployment: Deployment) -> Iterator[Problem]:
     """Report a node that archives its WAL to a location from which no ``restore_command`` reads.
 
-    If no node at all archives to a location that is read, the problem is reported as uncertain, because a mount or
-    a copy job may connect the locations. A remote location (``host:/path``) is then not reported, and is otherwise
-    reported as uncertain.
+    The problem is certain only if another node does archive to a location that is read. Otherwise, a mount or a copy
+    job may connect the locations, so the problem is uncertain.
+
+    The problem is never certain for a remote location (``host:/path``). Such a location is reported only if another
+    node archives to a location that is read.
     """
     archives = _archives(deployment)
     restored = {place for places in _restored_places(deployment) for place in places}

@@ -22,7 +22,7 @@ _FINISH_S: Final = 2.0
 
 
 class PgbenchWorker(ProgramWorker):
-    """Runs pgbench. While it commits nothing, the transactions that were due are recorded as failed."""
+    """Runs pgbench. If pgbench stops committing, the transactions that it should have run are recorded as failed."""
 
     def __init__(self, config: WorkerConfig) -> None:
         super().__init__(config)

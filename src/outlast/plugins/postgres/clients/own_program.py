@@ -162,8 +162,8 @@ class ProgramWorker:
         except OSError as error:
             return 127, self._heard(f"cannot run {error.filename or self._config.argv[0]}: {error.strerror}")
         self._sessions.append(process.pid)
-        # The ``drivers`` workload does not record program starts. A start would count as a successful operation,
-        # but that workload must not count as running until every program has committed a write.
+        # The ``drivers`` workload counts as running only once every program has committed a write. A recorded start
+        # is a successful operation and would be mistaken for such a write, so that workload records no starts.
         if not self._in_kit:
             self._note(self._LIFE_CLIENT, STARTED, Outcome.OK, "")
         assert process.stdout is not None
@@ -192,7 +192,8 @@ class ProgramWorker:
             # Kill the program's children, which could otherwise write during the final read.
             os.killpg(process.pid, signal.SIGKILL)
         process.stdout.close()
-        # Node, Java and psycopg print more lines after an error, so prefer the error line to the last line.
+        # Report the error line if the last line is only a trailer. Node, Java and psycopg follow an error with
+        # indented details or a version line.
         last = raised if raised and (last[0].isspace() or last.startswith("Node.js v")) else last.strip()
         return process.wait(), redacted_log(last, [self._env.get("OUTLAST_PASSWORD", "")])
 

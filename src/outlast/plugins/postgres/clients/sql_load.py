@@ -31,16 +31,16 @@ _PRIMARY_TIMEOUT_S: Final = 5.0
 _PRIMARY_POLL_S: Final = 0.25
 SETUP_TIMEOUT_S: Final = 10.0
 PACED_LATE_MAX_S: Final = 2.0
-"""How many seconds behind schedule a ``Paced`` workload, which has its own schedule, may send an operation.
+"""How many seconds late a ``Paced`` workload may send an operation.
 
-Such a workload sends its operations in bursts, so some wait for earlier ones. Like the application that it
-simulates, the workload falls behind when a commit is slow, and then catches up.
+A ``Paced`` workload follows its own schedule, which has bursts, so some operations wait for earlier ones. Like the
+application that it simulates, the workload falls behind when a commit is slow, and then catches up.
 """
 
 
 @runtime_checkable
 class _NamesServers(Protocol):
-    """A cluster whose servers Outlast did not configure, and which supplies the connection details for its clients.
+    """A cluster that supplies its clients' connection details, because Outlast did not configure its servers.
 
     These two methods are a subset of ``ConfinesLoad``, which documents them.
     """
@@ -133,7 +133,8 @@ async def sql_configs(
         pinned = [_pinned(cluster, base, node, "on") for node in nodes]
         return [with_timeouts(config, spec.timeouts) for config in pinned]
     configs = [base] if spec.clients.follow else []
-    # The readers start at different hosts, so that they cover every node.
+    # The readers share one connection string, but each starts at a different host in it. That spreads the readers
+    # over the nodes.
     if readers := base.params.get("readers"):
         name, dsn = f"{spec.name}-readers", route(cluster, context.route, Role.STANDBY).dsn
         configs.append(replace(base, name=name, dsn=dsn, clients=readers, reads_only=True))
@@ -176,8 +177,8 @@ def _sessions(
         if _pins_sessions(cluster):
             config = replace(config, query_timeout_s=SESSION_QUERY_TIMEOUT_S)
         if not spec.clients.pinned and not workload.statement:
-            # This workload also reads, and its checkers would report reads from a standby as stale. Keep it off the
-            # standbys, since the drill did not ask for pinned clients.
+            # A workload without a single ``statement`` also reads, and its checkers would report reads from a standby
+            # as stale. The drill did not ask for pinned clients, so keep this client off the standbys.
             config = replace(config, dsn=make_conninfo(config.dsn, target_session_attrs="read-write"))
         yield config
 

@@ -41,8 +41,8 @@ class LongTransaction(SqlFault):
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         for target in injection.targets:
-            # Such a lab runs the user's deployment files, so only the cluster object knows how to log in to the
-            # server.
+            # A lab with sealed hosts runs the user's deployment files, so only the cluster object knows how to log in
+            # to the server.
             if isinstance(cluster, HasSealedHosts):
                 session = str(injection.details["application"])
                 await leave_running(cluster, target, session, self.hold, cluster.spec.database)

@@ -38,7 +38,7 @@ SELECT div(redo_lsn - '0/0', bytes_per_wal_segment)::bigint FROM pg_control_chec
 class WalBurst(SqlFault):
     """Generates WAL and runs checkpoints.
 
-    The fault has taken effect when the last checkpoint has advanced by the requested number of segments, or when
+    The fault has taken effect if the checkpoint's redo position has advanced by ``segments * rounds`` segments, or if
     pg_wal is full.
     """
 

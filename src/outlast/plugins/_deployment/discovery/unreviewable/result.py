@@ -1,4 +1,4 @@
-"""Describes input that the review cannot read, such as a Helm chart, and the command to suggest to the user instead."""
+"""Describes input that the review cannot read, such as a Helm chart, and suggests a command to run instead."""
 
 from __future__ import annotations
 
@@ -44,6 +44,7 @@ class Unreviewable:
     def is_deployment(self) -> bool:
         """Whether the files deploy a cluster.
 
-        This is false if they configure no cluster manager, only mention one, or are unrelated to a cluster.
+        Files do not deploy a cluster if they lack a cluster manager, merely mention one, or are unrelated to
+        clusters.
         """
         return self.kind not in ("no-manager", "mention", "nothing")

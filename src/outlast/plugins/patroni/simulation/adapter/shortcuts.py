@@ -1,4 +1,4 @@
-"""Speeds up the simulated Patroni by caching or skipping some of its work. None of this changes its decisions."""
+"""Speeds up the simulated Patroni by caching or skipping work that does not affect Patroni's decisions."""
 
 from __future__ import annotations
 
@@ -22,7 +22,8 @@ def install(sandbox: Sandbox) -> None:
         return value.copy() if isinstance(value, dict) else value
 
     sandbox.overrides["patroni.dcs"] = {"json": stand_in(loads=loads, dumps=json.dumps)}
-    # Each call such as cast(Dict[str, Any], x) evaluates its type at run time, which is faster with dict and list.
+    # Patroni's calls such as cast(Dict[str, Any], x) build the type Dict[str, Any] every time they run. The built-in
+    # dict and list do that faster.
     sandbox.modules["typing"] = stand_in(**vars(typing) | {"Dict": dict, "List": list})
 
 
@@ -39,7 +40,8 @@ def connect(sandbox: Sandbox, dynamic: Mapping[str, Any]) -> None:
 
     store.Cluster.should_enforce_hot_standby_feedback = lambda *_arguments: False
     store.Cluster.has_permanent_slots = lambda *_arguments: False
-    store.Cluster.min_version = None  # only matters in a cluster with Patroni 2.0
+    # The minimum Patroni version matters only if a member runs Patroni 2.0.
+    store.Cluster.min_version = None
     postgresql.slots = lambda _self: {}
 
     build_query = postgresql.cluster_info_query.fget

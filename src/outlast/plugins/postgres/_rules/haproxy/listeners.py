@@ -70,7 +70,7 @@ def check_proxy_count(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_missing_ports(deployment: Deployment) -> Iterator[Problem]:
-    """Report an HAProxy that lacks a port, if at least half of the proxies behind its virtual address have it."""
+    """Report an HAProxy that lacks a port which at least half of the proxies behind the same virtual address bind."""
     by_host = {haproxy.service.host.name: haproxy for haproxy in deployment.haproxy}
     for instance, peers in deployment.vrrp_peers.items():
         own = by_host.get(instance.keepalived.host_name)
