@@ -30,7 +30,7 @@ class Combined:
         return next(iter(self.parts.values())).name
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Run every workload's checker, and return one result with all summaries and evidence, worst evidence first."""
+        """Run every workload's checker and merge the results. The evidence of the worst result comes first."""
         found = {label: part.check(history, deadline) for label, part in self.parts.items()}
         verdict = worst(finding.verdict for finding in found.values())
         ordered = sorted(

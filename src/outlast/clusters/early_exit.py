@@ -51,8 +51,8 @@ async def failing_on_exit(lab_folder: Path, spec: ClusterSpec) -> AsyncIterator[
         except (ConfigError, UnavailableError):
             raise
         except Exception as error:
-            # The block may have failed on a consequence of the exit, such as a refused connection, before the
-            # exit was noticed.
+            # A program's exit can cause an error, such as a refused connection, before polling notices the exit. In
+            # that case, report the exit.
             if exited := polling.result() if polling.done() else await watch.first_exit():
                 raise _exit_error(*exited, _secrets(lab_folder, spec)) from error
             raise
@@ -106,7 +106,7 @@ def _exit_error(program: WatchedProgram, status: int, secrets: Iterable[str]) ->
 def _hint(folder: Path) -> str:
     """Return advice for the user after a program exited.
 
-    This checks whether the disk is full, because the program could not have written that error to its log.
+    The free disk space is checked here, because a program cannot log that the disk is full.
     """
     if (free := shutil.disk_usage(folder).free) < FREE_BYTES_MIN:
         return (

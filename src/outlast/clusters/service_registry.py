@@ -41,7 +41,8 @@ class BalancerView:
 def find_service(kind: str) -> Service | None:
     """Return the ``Service`` that runs a kind of service, such as "haproxy".
 
-    The result is None if the kind is unknown, or if a system's plugin (the service's ``owner``) starts it itself.
+    The result is None if the kind is unknown. It is also None if a system's plugin (the ``owner``) starts the
+    service.
     """
     found = SERVICES.get(kind)
     return found if found is not None and found.owner is None else None

@@ -2,8 +2,9 @@
 
 A probe uses a sender socket and a receiver socket, which the caller opens in the two hosts' namespaces. It
 sends one-way UDP datagrams because, unlike an echo, they measure each direction separately. Both ends read
-the same monotonic clock, so the one-way delay is the arrival time minus the send time. The functions here
-block, so they run in a process of their own.
+the same monotonic clock, so the one-way delay is the arrival time minus the send time.
+
+The functions here make blocking calls, and run in a separate process.
 """
 
 from __future__ import annotations

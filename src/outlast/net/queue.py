@@ -1,8 +1,8 @@
 """Delays or corrupts packets in user space. The kernel queues each packet and waits for a verdict (NFQUEUE).
 
-A queue is in the receiving host's namespace, at the prerouting hook, where a packet no longer counts against
-its sender's socket buffer. To delay a packet, only its id is needed and not its payload. A verdict is a few
-bytes, and one batch verdict releases every packet up to an id.
+A queue is in the receiving host's namespace, at the prerouting hook. Packets that wait there do not fill their
+sender's socket buffer. To delay a packet, only its id is needed and not its payload. A verdict is a few bytes, and
+one batch verdict releases every packet up to an id.
 
 The kernel lets new packets pass if this process has died (bypass) or is too slow (fail open). Sources:
 linux/netfilter/nfnetlink_queue.h, libnetfilter_queue.
@@ -67,8 +67,8 @@ class Queue:
         self.socket = self.netlink.socket
         with contextlib.suppress(OSError):
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _BUFFER_BYTES)
-            # Force a buffer larger than the system-wide limit. For an unprivileged user this fails, and the
-            # capped size set above stays in effect.
+            # Force a buffer larger than the system-wide limit. This fails for an unprivileged user, who keeps the
+            # size from the previous call, capped at that limit.
             self.socket.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, _BUFFER_BYTES)
         self.socket.setsockopt(_SOL_NETLINK, _NETLINK_NO_ENOBUFS, 1)
         copy = (0xFFFF, _COPY_PACKET) if whole else (0, _COPY_META)
@@ -116,9 +116,9 @@ class Queue:
 class Wander:
     """A random delay that varies smoothly, so that jitter does not reorder packets.
 
-    The delay is interpolated linearly between points drawn uniformly from delay ± jitter. The points are
-    twice the jitter apart in time, so the delay never falls faster than time advances. Packets therefore keep
-    their order, while the delay is still spread symmetrically around its mean.
+    The delay is interpolated linearly between points drawn uniformly from delay ± jitter. Two points differ by at
+    most twice the jitter, and are that far apart in time. The delay thus never falls faster than time advances.
+    Packets therefore keep their order, while the delay is still spread symmetrically around its mean.
     """
 
     def __init__(self, delay_ns: int, jitter_ns: int, rng: random.Random) -> None:
@@ -134,7 +134,8 @@ class Wander:
         if not self._jitter:
             return self._delay
         while now_ns >= self._to_at:
-            # After an idle period, resume near the current time. Earlier packets were released long ago.
+            # After an idle period, resume near the current time. The jump cannot reorder packets, because the earlier
+            # ones were released long ago.
             self._from, self._from_at = self._to, max(self._to_at, now_ns - 2 * self._jitter)
             self._to = self._delay + self._rng.randint(-self._jitter, self._jitter)
             self._to_at = self._from_at + 2 * self._jitter

@@ -41,7 +41,8 @@ def recorded(lab: str, since_ms: int) -> tuple[list[JSON], list[JSON]]:
 
 
 def _entries(samples: list[tuple[int, Live]]) -> Iterator[tuple[int, LogEntry]]:
-    # Only the last samples of a long run are available, so the first of them may not be the start of the run.
+    # Only the last samples of a long run are available. If the first sample is from mid-run, use it as the previous
+    # sample, so that it is not logged as the start of the run.
     before = samples[0][1] if samples and samples[0][1].elapsed_s else None
     for at_ms, live in samples:
         yield from ((at_ms, entry) for entry in run_entries(before, live))

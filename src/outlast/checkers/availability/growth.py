@@ -1,10 +1,11 @@
 """Detects leaks by extrapolating each member's use of memory, file descriptors or disk to growth per day.
 
 The first half of a run is treated as warm-up. The second half is divided into equal blocks, and the trend is
-fitted to their peaks. Usage rises and falls when a log is truncated or a member is the leader only some of
-the time, and it is the peak that must fit on the machine. For file descriptors, the trend is fitted to the
-troughs instead: the peaks count the clients that happen to be connected, and a leak is what remains after
-they leave.
+fitted to their peaks. Peaks are used because they must fit on the machine, and usage may be much lower between them,
+as after a log truncation or while a member is not the leader.
+
+For file descriptors, the trend is fitted to the troughs instead. Connected clients inflate the peaks, whereas a leak
+remains after the clients leave.
 
 The slope is the median of the slopes between all pairs of blocks, which is robust to a few outliers. It comes
 with a distribution-free confidence interval. The cost is linear in the number of samples.

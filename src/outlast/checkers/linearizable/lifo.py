@@ -8,9 +8,9 @@ because the others can move up. The test removes that element and checks the res
 pop may return "empty" only at a moment when no element is certainly on the stack.
 
 An operation has *crashed* if its outcome is unknown. A crashed push whose element was never popped can be
-ignored. Crashed pops are assumed to have removed the elements that were never seen again, starting with those
-that block another operation first. If a violation remains, they may have removed other elements instead, so the
-stack is left to the search.
+ignored. The test assumes that crashed pops removed elements that were never seen again, and starts with the elements
+that block another operation earliest. That assumption may be wrong. If a violation remains on a stack with crashed
+pops, the general search therefore decides that stack.
 
 Each level of nesting takes one pass over its pile, so the worst case is O(n²). The test gives up after
 ``_WORK_MAX`` steps.
@@ -59,9 +59,9 @@ def lifo(model: Model, ops: Ops) -> Decision:
 def _before_empties(stays: Stays, key: int) -> list[int]:
     """Use a stack's crashed pops, whose outcome is unknown, to explain why a later pop returned "empty".
 
-    An element that was pushed before that result, and that no pop returned, is assumed to have been removed by a
-    crashed pop. The earliest pops are assigned first. This updates ``stays.out_begin``, and returns the invocation
-    times of the crashed pops that remain unassigned.
+    If an element was pushed before the "empty" result and no pop returned it, assume that a crashed pop removed it.
+    The earliest pops are assigned first. This updates ``stays.out_begin``, and returns the invocation times of the
+    crashed pops that remain unassigned.
     """
     ops = stays.ops
     pops = np.sort(ops.begin[stays.crashed[ops.key[stays.crashed] == key]])

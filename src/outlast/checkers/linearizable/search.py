@@ -18,8 +18,8 @@ These rules prune the search:
   follow it. This does not apply to a write of the current value, which may be needed later.
 - A configuration is not visited twice (Lowe's cache). Nor is a configuration that differs from a visited
   configuration only by having used more crashed operations.
-- Among pending operations with the same call, only the one that completes first is tried, and a crashed one
-  only if no acknowledged one is pending. They can swap places in any linearization.
+- Pending operations with the same call are interchangeable, so only the one that completes first is tried. A crashed
+  operation is tried only if no acknowledged operation with the same call is pending.
 - If no call decreases the state, as in a counter that only grows, a configuration is abandoned as soon as a
   pending read has a value below the state.
 - A crashed operation must make a difference. An operation X is not tried directly after a crashed operation C if
@@ -104,8 +104,8 @@ class SearchFrame:
             field for each group of equal calls.
         bound: The earliest completion among the operations that are not yet linearized. The next operation
             must have been invoked before it.
-        before: If a crashed operation led here and no later operation has depended on it yet, the state before
-            that operation. Otherwise −1.
+        before: The state before the crashed operation that led to this frame. It is −1 if no crashed operation led
+            here, or if a later operation already depends on the crashed one.
     """
 
     low: int
@@ -143,9 +143,9 @@ class Search:
         n_pure: The number of read-only (*pure*) calls, which have the lowest codes.
         crashed: The crashed operations, grouped by call, in order of first invocation.
         rows: The transition table, indexed as ``rows[state][call]``. Searches of the same model share it.
-        targets: A state for each call, which saves a lookup in ``rows``. A read-only call is legal only in its
-            target state. Any other call always leads to its target state. −1 means that ``rows`` must be
-            consulted.
+        targets: A shortcut that saves lookups in ``rows``. For a read-only call, it holds the only state in which the
+            call is legal. For any other call, it holds the state that the call always produces. −1 means that
+            ``rows`` must be consulted.
     """
 
     invoked: Sequence[int]
@@ -172,7 +172,7 @@ class Search:
     seen_using: dict[int, list[int]] = field(default_factory=dict)
     """The visited search states that were reached by linearizing operations with an unknown outcome.
 
-    Each maps to the ``SearchFrame.used`` counts of its visits.
+    The value lists ``SearchFrame.used`` for each visit to the state.
     """
     later: list[SearchFrame] = field(default_factory=list)
     """The frames that are deferred to the next level, which may linearize one more operation of unknown outcome."""
@@ -274,9 +274,10 @@ class Search:
         """Restart the search, breadth-first in the number of crashed (unacknowledged) operations that are linearized.
 
         Each such number is a *level*. All configurations that use k crashed operations are explored before any that
-        uses k + 1. Trying crashed operations as soon as the search is stuck is fast if they explain the reads. If
-        they do not, the search enumerates every way of using them. A search by levels can skip nearly all of those
-        ways, because it has already reached the same configuration with fewer crashed operations.
+        uses k + 1. The depth-first search tries crashed operations as soon as it is stuck. That is fast if the
+        crashed operations explain the reads, but otherwise it enumerates all their combinations. A search by levels
+        skips nearly all combinations, because it has already reached the same configurations with fewer crashed
+        operations.
         """
         for known in (self.stack, self.seen, self.seen_using, self.later, self.level):
             known.clear()
@@ -313,7 +314,7 @@ class Search:
                         if order is not None and order[target] < order[state]:
                             lost = True
                         if target < 0 <= following:
-                            choices.append(index)  # This read fixes an initial value, as in multi-register.
+                            choices.append(index)  # The read reveals an initial value, as in multi-register.
                 else:
                     if returned[index] < bound:
                         bound = returned[index]
@@ -354,8 +355,8 @@ class Search:
         """Order the choices so that the most urgent is last, and keep only one for each call.
 
         Args:
-            urgent: The call of the pending operation that completes first, if that is a read of a different
-                state, or else −1. A choice that makes this read legal is tried first.
+            urgent: The call of a read that completes before all other pending operations but is not yet legal, or −1.
+                A choice that makes this read legal is tried first.
         """
         returned, calls, targets = self.returned, self.calls, self.targets
         choices.sort(key=returned.__getitem__, reverse=True)
@@ -390,9 +391,9 @@ class Search:
     def _crashed_choices(self, frame: SearchFrame) -> list[int]:
         """Return the groups of crashed (unacknowledged) operations that are worth linearizing next, as choice numbers.
 
-        A group must have an unused operation that was invoked in time, and its call must be legal and change the
-        state. A group is skipped if its call makes the previous crashed operation redundant, or if an acknowledged
-        operation with the same call is pending.
+        A group must have an unused operation that was invoked before ``frame.bound``, and its call must be legal and
+        change the state. A group is skipped if its call makes the previous crashed operation redundant, or if an
+        acknowledged operation with the same call is pending.
         """
         row = self.rows[frame.state]
         earlier = self.rows[frame.before] if frame.before >= 0 else None
@@ -434,8 +435,9 @@ class Search:
     def linearization(self) -> list[int]:
         """Return the operations on the current path, in linearization order.
 
-        An acknowledged operation appears as its number in this search, and an unacknowledged operation as −1 −
-        its index in the history. The list is empty if ``by_level`` is set, because the search then keeps no path.
+        An acknowledged operation appears as its number in this search. An unacknowledged operation with index i in
+        the history appears as ``-1 - i``. The list is empty if ``by_level`` is set, because the search then keeps no
+        path.
         """
         if self.by_level:
             return []

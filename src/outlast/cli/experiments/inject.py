@@ -139,7 +139,8 @@ async def heal(lab: str | None, wait: float, as_json: bool) -> int:
     from outlast.cli.console import ERR, Reporter
 
     if click.get_current_context().get_parameter_source("wait") is not click.core.ParameterSource.DEFAULT:
-        # Timeouts are later lengthened on a busy machine. An explicit --wait must be exact, so undo that in advance.
+        # On a busy machine, timeouts are multiplied by a factor. Divide by it here, so that an explicit --wait is
+        # exact.
         wait = unscaled(wait)
     cluster = lookup.attach(lab, lookup.LOOK)
     with Reporter("heal", quiet=as_json) as progress:
@@ -175,7 +176,9 @@ async def heal(lab: str | None, wait: float, as_json: bool) -> int:
 
 
 async def _recover(cluster: Cluster) -> tuple[list[Injection], list[str]]:
-    """Heal an attached cluster by starting new remote agents, which undo the faults that killed agents left behind.
+    """Heal an attached cluster by starting new remote agents.
+
+    A killed agent can leave its faults in place, and the new agent undoes them.
 
     Return the healed injections and the error messages, as ``journal.heal_all`` does.
     """

@@ -31,9 +31,9 @@ RUNS_MAX: Final = 3
 class _SharingStage(IntEnum):
     """Categories of failure scenarios, in the order in which to run them so that labs are reused the most.
 
-    Failures that need a lab's initial primary come before those that cause a failover, and failures after which a
-    lab cannot be reused come last. CPU-bound failures come late, because by then no more labs are starting and a
-    core is free.
+    A failover replaces a lab's initial primary, so failures that need that primary run first. Failures after which a
+    lab cannot be reused run last. CPU-bound failures come late, because by then no more labs are starting and a core
+    is free.
     """
 
     NEEDS_FIRST_PRIMARY = auto()
@@ -56,7 +56,7 @@ class Estimates:
     def learn(self, experiment: Experiment, took_s: float) -> None:
         """Record the duration of a run.
 
-        The overhead is capped, because a run may have waited in vain for a recovery.
+        The overhead is capped, so that a run that waited in vain for a recovery does not inflate later estimates.
         """
         self._overheads_s.append(min(max(0.0, took_s - experiment.load_s), 5 * OVERHEAD_S))
 
@@ -91,9 +91,9 @@ def next_trial(
 def _for_throughput(trial: Trial, cases: Sequence[FailureCase], estimates: Estimates, left_s: float) -> Trial:
     """Return the trial to run next, reordering the untested standard failures so that all of them finish sooner.
 
-    ``trial`` is returned unchanged if it is not one of them, or if their total estimated time exceeds 1.5 times
-    ``left_s`` (they might then not all finish, even two at a time). The assessment's second run is a short one, to
-    give the user an early result.
+    ``trial`` is returned unchanged if it is not an untested standard failure. It is also returned if those failures
+    would take more than 1.5 times ``left_s`` in total, because they might then not all finish, even two at a time.
+    The assessment's second run is a short one, to give the user an early result.
     """
     standard = [case.first for case in listed(cases)]
     queued = [first for first in standard if not first.outcomes and not first.is_running]
@@ -135,7 +135,8 @@ def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:
         return
     yield from (verifying := list(_verification(before, rounds[-1])) if rounds else [])
     if (rounds and (required or verifying)) or cannot_start(before):
-        # Start no optional runs yet. If a required run has a new finding, the machine is needed to test a new fix.
+        # Start no optional runs yet. A required run may still produce a finding, and optional runs would delay the
+        # test of its fix.
         return
     if place is not None or any(case.experiment._program for case in before):
         # Skip the optional runs if the cluster is not in Outlast's own labs, or a client program is assessed.
@@ -143,8 +144,8 @@ def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:
     groups = grouped(cases)
     yield from _repeats(group[0].case.first for group in _severe(groups))
     yield from _extra(_remedies(group for group in groups if group[0].is_accepted))
-    # Drills from the simulation do not affect the verdict, so run only those that predict lost writes or split
-    # brain.
+    # Drills from the simulation do not affect the verdict. They are worth the time only if they predict lost writes
+    # or split brain.
     yield from _extra(_untried(case for case in cases if case.first.suspected in DATA_KINDS))
 
 

@@ -29,7 +29,7 @@ from outlast.report.suite_report import SKIPPED
 REUSE_ROUND: Final = 20
 """How many runs of one cell (combination of settings) start in a row when labs are reused.
 
-A lab can be reused only by runs with the same settings.
+The runs are grouped because only a run with the same settings can reuse a lab.
 """
 
 

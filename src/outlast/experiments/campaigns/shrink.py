@@ -5,9 +5,9 @@ the schedule without each quarter, and so on, until no single fault can be remov
 log n schedules if one fault causes the failure, and O(n²) at worst. Runs are not deterministic, so each schedule is
 run several times and counts as failing if enough of the runs fail.
 
-The idle time that removed faults leave behind is cut out, so a shorter schedule also runs faster. The faults
-just before the failure are tried first, which usually avoids all the long runs. Finally, the workload, the
-cluster and the remaining faults are reduced.
+The idle time that removed faults leave behind is cut out, so a shorter schedule also runs faster. The first schedule
+tried has only the faults just before the failure. It usually fails too, and then no long schedule has to be run.
+Finally, the workload, the cluster and the remaining faults are reduced.
 
 Source: Zeller and Hildebrandt, Simplifying and Isolating Failure-Inducing Input, IEEE TSE 28 (2002), ddmin.
 """
@@ -98,9 +98,9 @@ async def smallest(kept: Kept, fails: Callable[[Kept], Awaitable[bool]]) -> Kept
 def with_faults(drill: DrillSpec, kept: Kept) -> DrillSpec:
     """Return the drill with only the kept timeline entries, shortened by the time that the others took.
 
-    If entries between two kept entries A and B are removed, the new gap from A to B is the larger of two original
-    gaps: from A to the next entry, and from the previous entry to B. If any entry repeats, the original times are
-    kept.
+    Suppose that the entries between two kept entries A and B are removed. The new gap from A to B is then the
+    original gap after A or the original gap before B, whichever is larger. If any entry repeats, the original times
+    are kept.
     """
     whole = sorted(drill.timeline, key=lambda entry: entry.at_s)
     if len(kept) == len(whole) or any(entry.every_s for entry in whole):
@@ -121,8 +121,8 @@ def with_faults(drill: DrillSpec, kept: Kept) -> DrillSpec:
 def suspects(drill: DrillSpec, history: History, findings: Sequence[Mapping[str, Any]]) -> Kept:
     """Return the faults that most likely caused the findings, or () if their evidence names no operation.
 
-    These are the last ``SUSPECTS`` faults that began before the earliest operation in the evidence, or up to
-    ``UNREPLICATED_S`` after it.
+    These are the last ``SUSPECTS`` faults that began by a cutoff time. The cutoff is ``UNREPLICATED_S`` after the
+    start of the earliest operation in the evidence.
     """
     ops = [op for finding in findings for piece in finding["evidence"] for op in piece["ops"]]
     if not ops:

@@ -54,8 +54,8 @@ _MEANINGS: Final = {
         },
         "DCS cut": {"net_partition (dcs-only)": "{on} is cut off from the DCS{time}"},
         "DCS down": {"dcs_kill": "{on} is down{time}", "dcs_pause": "{on} hangs{time}"},
-        # Each operator action is its own category, because a cluster manager implements each action separately, and
-        # so each can have its own bugs.
+        # Each operator action is its own category, because each runs different code in the cluster manager and can
+        # have its own bugs.
         "restart": {"restart": "an operator restarts {on}"},
         "switchover": {"switchover": "an operator requests a switchover{to}"},
         "failover": {"failover": "an operator forces a failover{to}"},

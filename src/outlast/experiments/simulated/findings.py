@@ -121,9 +121,9 @@ def suspect_drill(space: ScenarioSpace, kind: FindingKind, scenario: RandomScena
 def _excused_windows(space: ScenarioSpace, scenario: RandomScenario) -> list[Window]:
     """Return the periods in which an outage is acceptable, merged and in order.
 
-    Each fault may cause an outage of one failover time. If the fault is healed before that time is over, another
-    failover time is allowed from the heal. If the DCS has no majority, or two hosts are faulty at once, the cluster
-    need not recover until one failover time after that condition ends.
+    Each fault may cause an outage of ``space.failover_s``. If the fault is healed within that time, the period ends
+    ``failover_s`` after the healing. The cluster may also stay down while the DCS has no majority or two hosts are
+    faulty at once, and for ``failover_s`` afterwards.
     """
     failover_s, windows = space.failover_s, []
     for step in scenario.steps:

@@ -25,7 +25,7 @@ RESTART_S: Final = 5.0
 RATES_PER_S: Final = (2.0, 2.0, 10.0, 50.0)
 """The workload rates to draw from.
 
-Low rates are included because all standbys then catch up between two writes, so any of them can win an election.
+At a low rate, all standbys catch up between two writes. Any standby can then win an election.
 """
 
 PRIMARY: Final = "primary"
@@ -153,7 +153,7 @@ class ScenarioSpace:
         return STANDBY if step.on in (*_STANDBY_TARGETS, *names) else step.on
 
     def is_runnable(self, steps: Sequence[ScenarioStep]) -> bool:
-        """Return whether a real lab can be expected to resolve every step's target, and every step to take effect."""
+        """Return whether, in a real lab, every step is expected to find its target and take effect."""
         for place, step in enumerate(steps):
             earlier = steps[:place]
             # The nodes are sure to still have their initial roles only if all earlier steps targeted standbys.
@@ -165,7 +165,7 @@ class ScenarioSpace:
         return not any(self._clash(first, second) for first, second in combinations(steps, 2))
 
     def by_role(self, steps: Sequence[ScenarioStep]) -> tuple[ScenarioStep, ...]:
-        """Return the steps with the initial primary's name replaced by ``primary``, where it surely has that role."""
+        """Replace the initial primary's name with ``primary`` in the steps that run before a failover is possible."""
         named = list(steps)
         for place, step in enumerate(steps):
             if self.role(step) == PRIMARY:
@@ -195,8 +195,8 @@ class ScenarioSpace:
     def _draw_gap_s(self, rng: random.Random) -> float:
         """Return a random delay after the previous step.
 
-        The delay puts the new step in one of three periods: almost together with the previous step, before the
-        cluster has detected the previous step, or around the time of the failover.
+        The new step starts in one of three periods: almost immediately, before the cluster detects the previous
+        step, or around the time of the failover.
         """
         low, high = rng.choice(((0.002, 0.06), (0.06, 0.7), (0.06, 0.7), (0.6, 1.1)))
         return rng.uniform(low, high) * self.failover_s
@@ -227,8 +227,8 @@ def _odds(step: ScenarioStep, *, is_degraded: bool) -> int:
     """
     if step.lasts_s is None:
         return 6 if is_degraded else 1  # most actions need a primary, so favour them while it is unharmed
-    # Partial failures get twice the weight. They vary more than the ways to lose an entire host, and they make the
-    # nodes disagree.
+    # Partial failures get twice the weight. They are more varied than the loss of an entire host, and they give the
+    # nodes conflicting views of the cluster.
     is_partial = step.params.get("process") == MANAGER or step.params.get("kind", "isolate") != "isolate"
     return 2 if is_partial else 1
 

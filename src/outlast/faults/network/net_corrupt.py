@@ -1,7 +1,7 @@
 """Packet corruption: some packets arrive with one bit flipped.
 
-Checksums are not updated, so the receiver's kernel detects the error and drops the packet. On a real network
-the same happens to all but a few in 65,536 corrupted packets.
+Checksums are not updated, so the receiver's kernel detects the error and drops the packet. A real network behaves the
+same way: the 16-bit checksum misses only a few in 65,536 corrupted packets.
 """
 
 from __future__ import annotations
@@ -33,8 +33,8 @@ class NetCorrupt(LinkFault):
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
         """Check that the receiver counts checksum errors, and that the expected share of datagrams is missing.
 
-        The share of corrupted datagrams is measured by how many are missing, because the count of checksum errors
-        can be too low. A datagram with a flipped bit in its UDP header may be dropped without being counted.
+        The kernel may drop a datagram with a corrupted UDP header without counting a checksum error. The share of
+        corrupted datagrams is therefore measured by how many are missing.
         """
         asked = rule.conditions.corrupt_percent
         measured = await cluster.lab.net.probe(

@@ -86,7 +86,8 @@ class NetFault(Fault):
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Probe up to ``LINKS_MAX`` of the links that this fault's active rules cover.
 
-        The fault took effect if at least one link shows it and no link contradicts it.
+        The fault took effect if at least one probe confirms the effect and the other probes are at worst
+        inconclusive.
         """
         mine = await self.in_force(cluster, injection)
         if not mine:

@@ -15,8 +15,8 @@ from outlast.systems.base import Cluster
 _ON = (True, "true", "on", "yes")
 _OFF = (False, "false", "off", "no")
 _COUNT = 100
-# How long `judge` aims to send test packets, as a multiple of the jitter. Without `reorder`, the delay drifts
-# smoothly between random values, and picks 12 new values in that time.
+# How long `judge` aims to send test packets, as a multiple of the jitter. Without `reorder`, the delay takes twice
+# the jitter to drift to each new random value, so the packets sample 12 values.
 _SPAN_JITTERS = 24
 _INTERVAL_MS_MIN, _INTERVAL_MS_MAX = 1.0, 30.0
 _SPREAD_SHARE = 0.5

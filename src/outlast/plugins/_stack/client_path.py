@@ -97,7 +97,7 @@ def services_on_path(spec: ClusterSpec, stack: Stack) -> list[PathService]:
 def first_holders(spec: ClusterSpec, stack: Stack, address: str) -> list[str]:
     """Return the hosts that may hold an IP address just after a lab has started.
 
-    Only keepalived and Pgpool-II may put a virtual address on a standby's host. Otherwise it is on the primary's host.
+    keepalived and Pgpool-II may put a virtual address on a standby's host. Other programs put it on the primary's.
     """
     if fixed := [host.name for host in stack.hosts if any(str(own.ip) == address for own in host.addresses)]:
         return fixed
@@ -127,8 +127,8 @@ def _entry_listeners(
 ) -> list[Listener]:
     """Return the proxy listeners at the addresses and ports in `ends`, to which the clients connect.
 
-    If no listener has a matching port, return the HAProxy listeners at those addresses instead. `listeners` has
-    only one write port for each HAProxy, and the user may have chosen a different one.
+    If no listener has a matching port, return the HAProxy listeners at those addresses instead. The clients may use a
+    port that `listeners` lacks, because `listeners` has only one write port for each HAProxy.
     """
     exact, others = list[Listener](), list[Listener]()
     for address, port in ends:

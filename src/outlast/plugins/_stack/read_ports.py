@@ -44,7 +44,8 @@ def probed_ports(cluster: Cluster, entry_dsn: str) -> dict[str, ReadPort]:
 async def _read(cluster: Cluster, dsn: str, drops_primary_s: float = 0) -> str:
     """Query a read port, and return the error, or "" if it works.
 
-    If only the primary answers, wait `drops_primary_s` and try again: HAProxy may not have noticed the promotion yet.
+    If only the primary answers, wait `drops_primary_s` and try again. HAProxy may still be treating a newly promoted
+    node as a standby.
     """
     client, build = cluster.lab.hosts[CLIENT_HOST], lab_build(cluster.lab)
     if build is None:

@@ -54,7 +54,7 @@ def setting_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[
 def _on_any_release(spec: ClusterSpec, stack: Stack) -> DeployedCluster:
     """Describe the cluster as if its Patroni version were unknown. This deletes that version from the hosts in `stack`.
 
-    A fix may also upgrade Patroni, so a setting that the current release ignores must still count.
+    A fix may also upgrade Patroni, so the description must include settings that the current release ignores.
     """
     for host in stack.hosts:
         host.versions.pop("patroni", None)

@@ -49,8 +49,8 @@ def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = 
     Raises UnavailableError if the drill is not allowed on this attached cluster.
 
     Args:
-        cluster: If given, each workload's cap is lowered to leave room for Outlast's other clients: those that stay
-            connected to one node each, and the one that keeps opening new connections to test them.
+        cluster: If given, each workload's cap is lowered to leave room for Outlast's other clients. These are the
+            clients that are pinned to one node each, and the client that tests new connections.
     """
     attached.require("load")
     limits = attached.limits
@@ -177,8 +177,8 @@ def _hold(key: str, value: float, limit: float | None) -> None:
 async def _sample(cluster: AttachedServers, recordings: Path) -> list[tuple[float, float]]:
     """Return each node's schema size and replay lag.
 
-    This also saves which node has which PostgreSQL start time. A workload may record only that start time to identify
-    the server that ran an operation.
+    This also records each node's PostgreSQL start time. Some workloads identify a server only by its start time,
+    which must later be mapped to a node.
     """
     return await asyncio.gather(*(_usage(cluster, node.name, recordings) for node in cluster.spec.nodes))
 

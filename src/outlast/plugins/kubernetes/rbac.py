@@ -13,7 +13,7 @@ from outlast.plugins.kubernetes.spec import KubernetesSection
 CONNECT: Final = "connect"
 """The key in ``needs`` for the permissions that every command requires.
 
-They allow Outlast to watch the pods, read the password and start its relay pod, which forwards its connections.
+They allow Outlast to watch the pods, read the password and start the relay pod that forwards connections.
 """
 CONTAINERS: Final = "containers"
 """The key in ``needs`` for the permissions to add ephemeral containers.

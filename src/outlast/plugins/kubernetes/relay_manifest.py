@@ -149,7 +149,7 @@ def _node_affinity(plan: RelayPlan) -> dict[str, Any]:
 
 
 def _term(operator: str, nodes: Collection[str]) -> Mapping[str, Any]:
-    """Return a node selector term on node names. It has one requirement per node, as each takes only one value."""
+    """Return a node selector term on node names. A ``matchFields`` requirement accepts only one value."""
     return {
         "matchFields": [
             {"key": "metadata.name", "operator": operator, "values": [node]} for node in sorted(nodes)

@@ -181,10 +181,10 @@ class _LiveSettingsEditor(DeployedEditor, ShowConfigEditor):
 
 
 def _with_timing(patroni: PatroniDeployment, change: SettingsChange) -> SettingsChange:
-    """If a change sets one of Patroni's timeouts, add the other timeouts that Patroni has silently adjusted.
+    """Extend a change of one Patroni timeout with the effective values of the other timeouts.
 
-    Patroni adjusts ``ttl``, ``loop_wait`` and ``retry_timeout`` if they do not fit together. Writing the adjusted
-    values to the files keeps them in effect after the change.
+    Patroni silently adjusts ``ttl``, ``loop_wait`` and ``retry_timeout`` if they do not fit together. After the
+    change it might adjust them differently, so the adjusted values are written to the files.
     """
     wanted, asked = asdict(timing(change.after)), patroni.dynamic.asked_timing
     if wanted.keys().isdisjoint(change.named("patroni")):

@@ -1,7 +1,8 @@
 """A primary cluster and a standby cluster in one lab, with switchover and failover between the two sites.
 
-Patroni never promotes a standby cluster by itself, and the sites do not share etcd. The operator must
-therefore keep the old site stopped until it has been reconfigured to follow the new one.
+Patroni never promotes a standby cluster by itself, and the sites do not share etcd. After promoting the standby site,
+the operator must therefore keep the former primary site stopped until it is reconfigured as a standby. Otherwise both
+sites would accept writes.
 
 Source: Patroni documentation, "Standby cluster" and "HA multi datacenter".
 """

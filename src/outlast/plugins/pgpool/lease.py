@@ -3,9 +3,9 @@
 Outlast runs an agent on each server and on each Pgpool-II host (balancer). The primary runs only while a majority
 of the balancers renew its lease:
 
-- The primary's agent sends ``renew`` to each balancer's agent, which grants it as long as that node is the primary
-  on record there.
-- The failover command sends ``withhold`` to the balancers. Once a majority has agreed, it waits for a full
+- The primary's agent sends ``renew`` to each balancer's agent. A balancer grants the renewal as long as its own
+  record names that node as the primary.
+- The failover command sends ``withhold`` to the balancers. Once a majority has agreed, the command waits for a full
   lease period, and only then chooses a new primary.
 
 Any two majorities share a balancer, so no renewal can succeed after the ``withhold``. The primary's agent measures
@@ -82,7 +82,7 @@ async def keep(
     renew: Callable[[], Awaitable[bool]],
     lose: Callable[[], Awaitable[None]],
 ) -> None:
-    """Renew a lease in an endless loop, and call ``lose`` before it expires if it cannot be renewed.
+    """Renew a lease in an endless loop. If the renewals fail, call ``lose`` before the lease expires.
 
     A server that has just become the primary has one lease period to get its first renewal.
 

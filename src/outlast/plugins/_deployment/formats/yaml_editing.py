@@ -162,8 +162,8 @@ def _set(text: str, root: _Node, path: Path, value: JsonValue, *, shared: bool) 
     node, step = root, _indent_step(text)
     for depth, key in enumerate(path):
         rest = path[depth + 1 :]
-        # If this key is inherited through "<<", edit the mapping that it comes from. Adding the key here would
-        # override the inherited value, with all of its other entries.
+        # If this key is inherited through "<<", edit the mapping that it comes from. Adding the key here would hide
+        # the whole inherited value, including the entries that should stay.
         if rest and key not in node.entries:
             node = next(_inherited(node, key), node)
         if node.is_aliased and not shared:

@@ -69,8 +69,7 @@ class DcsEndpoint:
     Attributes:
         port: The port, or None if it is not a number.
         scheme: ``http`` or ``https``, or "" for ZooKeeper and Raft.
-        at: The setting that lists the endpoint. If the endpoint is Consul's default, the local agent, this setting
-            has no value.
+        at: The setting that lists the endpoint. It has no value if Patroni defaults to the local Consul agent.
     """
 
     host: str
@@ -168,8 +167,8 @@ class PatroniLocalConfig:
     def barring_tag(self, role: Literal["failover", "sync"]) -> FileSetting | None:
         """Return the tag that bars the node from promotion or from being a synchronous standby, or None.
 
-        The tag is ``nofailover`` or ``nosync`` if that is true, where any non-empty string counts as true, as in
-        Patroni. If that tag is not set, it is ``failover_priority`` or ``sync_priority`` with a value of 0 or less.
+        ``nofailover`` or ``nosync`` bars the node if its value is true. As in Patroni, any non-empty string is true.
+        If that tag is not set, a ``failover_priority`` or ``sync_priority`` of 0 or less bars the node.
         """
         switch, priority = self.settings[f"tags.no{role}"], self.settings[f"tags.{role}_priority"]
         if switch:

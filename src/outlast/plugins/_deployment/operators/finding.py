@@ -150,8 +150,8 @@ def _parsed(document: ManifestDocument) -> list[ManifestResource]:
 def _with_overlays(resources: Sequence[ManifestResource], graph: OverlayGraph) -> list[ResourceValues]:
     """Return the resources, each with the changes that Kustomize overlays may make to it.
 
-    A patch file is left out if the files have a complete resource of the same kind, because the patch is then
-    treated as a change to that resource.
+    A patch is treated as a change to a complete resource of the same kind. It is returned as a resource of its own
+    only if no such resource exists.
     """
     values = [
         ResourceValues(

@@ -113,7 +113,7 @@ def place_store(site: LooseSite, nodes: Sequence[tuple[StackHost, LooseFile]]) -
 def _own_etcd(file: LooseFile) -> list[str]:
     """Return the names and addresses of an etcd member's own host.
 
-    Listen addresses come first, because a member can advertise a wrong address but cannot listen on one.
+    Listen addresses come first. A member can listen only on its host's addresses, but it can advertise any address.
     """
     member = _member(file)
     options = (

@@ -141,9 +141,9 @@ def _unused_arguments(
 ) -> list[ReviewItem]:
     """Return a finding for each file that the user named, and that the review has neither read nor reported.
 
-    If the user chose a cluster, the other clusters' files are skipped on purpose and are not reported. A file with
-    the output of ``patronictl show-config`` is still reported, because its content does not show which cluster it
-    belongs to.
+    If the user chose a cluster, the other clusters' files are skipped on purpose and are not reported. Unused output
+    of ``patronictl show-config`` is still reported. That output does not name its cluster, so it may belong to the
+    chosen one.
     """
     groups = [other.loose for other in found.clusters if other.loose]
     if cluster is None:
@@ -173,8 +173,8 @@ def findings_in(
 ) -> DeploymentFindings:
     """Review a cluster, or a file that belongs to no cluster. A file that cannot be read becomes a finding.
 
-    There is one exception. `is_only` says that the user's files hold no other cluster. If it is set, and the files
-    are arranged in one directory per host, then an error in a top-level file such as ``hosts`` raises ConfigError.
+    `is_only` means that the user's files hold no other cluster. If such a cluster has one directory per host, an
+    error in a top-level file such as ``hosts`` raises ConfigError instead of becoming a finding.
     """
     origin = subject.origin if isinstance(subject, UserCluster) else subject.path
     try:

@@ -46,7 +46,7 @@ def _is_citus(cluster: UserCluster) -> bool:
 def _are_variants(cluster: UserCluster, other: UserCluster) -> bool:
     """Return whether two clusters are really two versions of the same cluster's configuration.
 
-    That is assumed if a member of each has its file in the same directory, and they use the same DCS and DCS key.
+    That is assumed if two members, one from each cluster, share a configuration directory, a DCS and a DCS key.
     """
     return any(
         own.directory == foreign.directory and own.key == foreign.key and own.stores & foreign.stores
@@ -55,7 +55,7 @@ def _are_variants(cluster: UserCluster, other: UserCluster) -> bool:
 
 
 def _contested_files(cluster: UserCluster, variant: UserCluster) -> set[str]:
-    """Return the files of `variant`, another version of the same cluster, since they may not apply to `cluster`.
+    """Return the files of `variant`, which is another version of `cluster`. They may not apply to `cluster`.
 
     Return no files if the members of `cluster` are certainly distinct nodes, rather than versions of one node.
     """

@@ -43,7 +43,10 @@ class ResourceCopy:
         return value
 
     def entries(self, *path: str | int) -> list[Path]:
-        """Return the paths of a list's items or a mapping's keys, in reverse order so that removal keeps them valid."""
+        """Return the paths of a list's items or a mapping's keys, last first.
+
+        In this order, removing an item does not shift the indexes in the remaining paths.
+        """
         value = self.get(*path)
         if not isinstance(value, list | dict):
             return []

@@ -60,7 +60,7 @@ class EtcdImporter:
 
 
 def _text(value: object) -> str:
-    if isinstance(value, dict):  # a section of TLS options, which the sample file has with empty values
+    if isinstance(value, dict):  # a TLS section; in etcd's sample configuration, its values are empty
         return "set" if any(value.values()) else ""
     if value is None:
         return ""

@@ -68,8 +68,8 @@ async def _race_backoff(script: PatroniScript) -> None:
     await script.kill(A, "patroni", number=signal.SIGSTOP)
     await script.sees(f"{B} is promoted while {A} is still writing", is_promoted, [True])
     took_s = round(seconds_between(frozen_ns, now_ns()), 1)
-    # Expect only half of the backoff on top of ttl, because the leader key may have been renewed for the last time
-    # up to loop_wait before the freeze.
+    # The leader key was last renewed up to loop_wait before the freeze, so it can expire that much earlier than ttl.
+    # Allow for this by requiring only half of the backoff.
     least_s = timing(script.cluster.spec).ttl + BACKOFF_S / 2
     script.findings.append(
         toolkit.within_limit("postponed_s", took_s, least_s, "until the promotion", at_least=True, unit=" s")

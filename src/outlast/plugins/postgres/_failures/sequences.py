@@ -11,12 +11,12 @@ from outlast.plugins.postgres._failures.steps import START_S, WATCH_S, Step, ste
 from outlast.systems.assessment import FailureMode
 
 _DARK_S: Final = 3
-"""The seconds from the power failure until the node that was shut down earlier, and so has old data, starts again."""
+"""The seconds from the power failure until the stale node, which was shut down earlier, starts again."""
 _BOOT_S: Final = 10
 """The extra downtime allowed for a node to boot and recover.
 
-It applies to cluster managers other than Patroni. They have no leader lock that must expire, so the downtime that
-their timeouts allow may be shorter than a boot.
+It applies to cluster managers other than Patroni. Patroni's allowed downtime includes the expiry of its leader lock.
+The other managers have no such lock, so their allowed downtime may be shorter than a boot.
 """
 
 
@@ -32,8 +32,8 @@ def sequence(catalog: ClusterCatalog, name: str, title: str, steps: Sequence[Ste
 def standby_then_primary(catalog: ClusterCatalog, name: str, title: str) -> FailureMode:
     """Return a failure in which the primary loses power while a standby is shut down.
 
-    That standby returns first, without the last writes. The standby is shut down cleanly, so that the primary stops
-    waiting for it at once.
+    The standby returns first, and lacks the last writes. Its shutdown is clean, so that the primary notices at once
+    and stops waiting for the standby to confirm commits.
     """
     is_awaited = catalog.mode.waits and not catalog.mode.is_quorum
     standby = "sync-standby" if is_awaited else catalog.candidates()[0]

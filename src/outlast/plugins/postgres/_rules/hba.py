@@ -59,7 +59,7 @@ def _refused_logins(deployment: Deployment, purpose: str) -> Iterator[Problem]:
         }
         refusals = {server: answer for server, answer in answers.items() if answer}
         is_needed = any(server is not client and server.may_lead for server in refusals)
-        # If only one node's file is given, it may be the template for all nodes.
+        # A single node's file may be the template for all nodes, so report a refusal of that node's own login too.
         if is_needed or len(nodes) == 1:
             for line, fix in refusals.values():
                 yield Problem(line, words, fix, is_needed)
@@ -204,7 +204,7 @@ def check_clients(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_tls(deployment: Deployment) -> Iterator[Problem]:
-    """Report a node's first ``hostssl`` rule if ``ssl`` is off. Turning it on would fix the later ones too."""
+    """Report a node's first ``hostssl`` rule if ``ssl`` is off. Enabling ``ssl`` would fix all such rules."""
     for node in deployment.nodes:
         needing = [at for at, rule in parse_hba(node.hba, node.version).rules if rule.kind == "hostssl"]
         if needing and not ServerParameters.of(node).boolean("ssl"):

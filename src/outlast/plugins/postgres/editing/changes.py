@@ -1,4 +1,4 @@
-"""Finds the edits of the user's files that give a cluster new settings, and checks each by reading the files again."""
+"""Finds edits that apply new settings to the user's files, and verifies each edit by rereading the files."""
 
 from __future__ import annotations
 
@@ -54,8 +54,8 @@ class UserFiles:
     """The user's files that a cluster was read from, with the means to edit and reread them.
 
     Attributes:
-        other_specs: If the nodes' settings may differ, one more spec for each further node. An edit is accepted
-            only if it gives the new values to ``spec`` and to all of these.
+        other_specs: A spec for each of the other nodes, if the nodes' settings may differ. An edit is accepted only
+            if ``spec`` and all of these specs get the new values.
         snapshot: Every file that was read.
         read: A function that reads the cluster from the files again, applying the given ``KEY=VALUE`` overrides. If
             there are ``other_specs``, it returns the new ``spec`` followed by the new ``other_specs``. Raises
@@ -91,7 +91,8 @@ class UserFiles:
         after = _with_overrides(self.spec, stated)
         changed = _changed(self.spec, after, stated)
         for other in self.other_specs:
-            # If a node cannot take the settings, no edit will pass verification.
+            # It is safe to ignore a node that cannot take the settings, because every edit will then fail
+            # verification.
             with contextlib.suppress(ConfigError):
                 changed |= _changed(other, _with_overrides(other, stated), stated)
         change = SettingsChange(self.spec, after, changed, self.origins, self.snapshot)
@@ -263,7 +264,8 @@ def _groups(change: SettingsChange) -> list[list[Path]]:
             group = ("watchdog",)
         else:
             # Settings such as archive_command are not imported, so rereading the files cannot verify an edit of
-            # one. Each ``*_command`` setting therefore gets its own group.
+            # one. Each ``*_command`` setting gets its own group, so that it does not make the edits of other settings
+            # fail.
             group = path if len(path) > 2 or str(path[-1]).endswith("_command") else path[:1]
         groups.setdefault(group, []).append(path)
     return list(groups.values())

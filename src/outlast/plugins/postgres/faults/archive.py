@@ -103,8 +103,8 @@ class ArchiveSilent(SqlFault):
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """Return how the fault has ended, or None if it is still active.
 
-        If the target is a standby by then, the ending is ``RECOVERED``: a former primary loses the setting when it
-        is rewound or cloned from the new primary.
+        A former primary loses the faulty archive_command when it is rewound or cloned from the new primary. The
+        ending is therefore ``RECOVERED`` if the fault has ended and the target is now a standby.
         """
         (target,) = injection.targets
         end = await super().ended(cluster, injection)
@@ -137,7 +137,7 @@ class ArchiveLost(SqlFault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Choose the current WAL segment for deletion. Restoring an existing backup to a later time needs it."""
+        """Choose the current WAL segment for deletion. No existing backup can be restored past the resulting gap."""
         (segment,) = await one_row(cluster, targets[0], _SEGMENT)
         return Injection(self.name, targets[:1], params, {"segment": segment})
 

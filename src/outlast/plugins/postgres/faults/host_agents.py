@@ -20,7 +20,7 @@ def guard_replay() -> int:
 
     The process's pid is the only command-line argument. A fault stopped the process to imitate a pause of WAL
     replay. A real pause does not block a promotion or a shutdown, so the imitation must not either. The postmaster
-    requests both with a signal, which this function sees as pending on the stopped process.
+    signals the process in either case, and this function watches for that pending signal.
     """
     pid = int(sys.argv[1])
     needed = sum(1 << (number - 1) for number in (signal.SIGTERM, signal.SIGQUIT, signal.SIGUSR2))

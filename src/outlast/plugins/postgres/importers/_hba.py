@@ -51,7 +51,7 @@ class HbaImporter:
         return source.name == "pg_hba.conf" or is_rule
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Import the rules. They are assigned to the node whose own file is nearest in the directory tree.
+        """Import the rules for the node whose configuration is closest to ``source`` in the directory tree.
 
         If several nodes are equally near, the rules are assigned to none of them.
         """
@@ -77,8 +77,8 @@ def compare_hba(draft: Draft, at: At) -> None:
         at: The location to report if the files have no rules.
     """
     if not draft.hba:
-        # If no logins were recorded, the missing rules are harmless. The importers for images, operators and
-        # playbooks that generate suitable rules themselves record no logins.
+        # Some images, operators and playbooks generate suitable rules themselves, and their importers record no
+        # logins. Missing rules are therefore harmless if no logins were recorded.
         is_settled = not draft.logins or draft.is_set("postgresql", "pg_hba")
         lab = _ADDED if is_settled else f"{_ADDED}; import your pg_hba.conf too"
         draft.differ(at, "the files do not hold the servers' pg_hba rules", lab, harmless=is_settled)
@@ -112,7 +112,7 @@ def compare_hba(draft: Draft, at: At) -> None:
 
 
 def _parsed(draft: Draft, stated: HbaRules) -> Iterator[tuple[At, HbaRule]]:
-    """Yield the rules that can match a connection. Unparsable rules are skipped, as they are reported elsewhere."""
+    """Yield the rules that can match a connection. Skip unparsable rules; other code reports them."""
     for at, line in stated.lines:
         with contextlib.suppress(ValueError):
             rule = parse_rule(line)
@@ -158,9 +158,9 @@ def _applies(rule: HbaRule, login: NeededLogin) -> bool:
 def _admits(draft: Draft, rules: Sequence[HbaRule], node: DraftNode, count: int, *, is_own: bool) -> bool:
     """Return whether the first rule that matches a node accepts its password.
 
-    If the node's address is not in the user's files, it cannot be compared with a rule's IPv4 range. The node is
-    then assumed to match once the ranges so far hold at least ``count`` addresses in total, enough for all the
-    nodes that connect. It is also assumed to match any such range whose rule does not accept a password.
+    If the user's files do not give the node's address, the match with an IPv4 range is guessed. A rule that does not
+    accept passwords is assumed to match. Any other rule is assumed to match if its range and the earlier ranges
+    together hold at least ``count`` addresses, one for each node that connects.
     """
     room = 0
     for rule in rules:
@@ -203,10 +203,10 @@ def _client_rules(draft: Draft, rules: _Rules) -> list[HbaRule]:
 
 
 def _excuse_checked(draft: Draft, rules: _Rules) -> None:
-    """Mark a rule that the import left out as harmless if it cannot affect an application's connections.
+    """Mark the omission of a rule as harmless if the rule cannot affect an application's connections.
 
-    That is true of a local rule, of a replication rule, and of a rule from which on all client rules reject. The
-    effect on the nodes' own connections has already been checked by ``_check_login``.
+    That covers local rules, replication rules, and all rules after the last one that admits clients. The effect on
+    the nodes' own connections has already been checked by ``_check_login``.
     """
     checked = {
         at

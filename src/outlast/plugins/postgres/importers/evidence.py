@@ -73,8 +73,8 @@ class ImportedFact:
 class Caveat:
     """A warning from an import.
 
-    Unless it is ``harmless``, it also counts as a difference between the lab and the user's files, which keeps a run
-    from passing.
+    Unless the warning is ``harmless``, it also counts as a difference between the lab and the user's files. A run
+    with such a difference cannot pass.
     """
 
     at: At | None

@@ -1,6 +1,6 @@
 """Suite ``sites``: tests for clusters that span several data centres. See docs/guides/scenarios.md.
 
-The suite pairs each of its drills with a layout or setting that makes the drill fail.
+Some cases use a layout or settings under which their drill is expected to fail.
 """
 
 from __future__ import annotations

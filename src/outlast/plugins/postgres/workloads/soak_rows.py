@@ -23,7 +23,7 @@ UPDATE_ROWS: Final = 5
 """The maximum number of rows that one update changes."""
 
 ROWS: Final = "/rows"
-"""A suffix for a workload's name. The data read back after a run stores the workload's full rows under this key."""
+"""The workload's name plus this suffix is the key of the full rows that are read back after a run."""
 
 ROW_FIELDS: Final = ("id", "number", "fixed", "state", "updated_us")
 """The fields that are read back for each row after a run. All rows' fields are concatenated in one flat array.

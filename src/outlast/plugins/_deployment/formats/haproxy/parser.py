@@ -46,7 +46,10 @@ _COMMON_KEYWORDS: Final = (
     "maxconn",
     "http-check",
 )
-"""Keywords that are certainly invalid outside a section. Any other word may be a section type of a newer HAProxy."""
+"""Keywords that are certainly invalid outside a section.
+
+An unknown word is not certainly invalid there, because it may start a section in a newer HAProxy.
+"""
 _OLD_TIMEOUTS: Final = {"contimeout": "connect", "clitimeout": "client", "srvtimeout": "server"}
 _ADDRESS_INDEX: Final = {"bind": 1, "server": 2, "server-template": 3}
 """The index of the address among each keyword's words. HAProxy expands variables there even without quotes."""
