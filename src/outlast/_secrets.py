@@ -142,7 +142,7 @@ class _Redactor:
             return {name: self._header(str(name), item) for name, item in value.items()}
         if isinstance(value, Mapping):
             return {name: self.value(item, str(name)) for name, item in value.items()}
-        if isinstance(value, list | tuple):  # in an argument list, an option is the key of the next item
+        if isinstance(value, list | tuple):  # in an argument list, an option names the value that follows it
             names = [
                 word if isinstance(word, str) and re.fullmatch(r"--[\w-]+|-u", word) else key
                 for word in value

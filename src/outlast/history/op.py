@@ -1,10 +1,10 @@
 """Client operations, stored as columns.
 
 An operation (op) is one call by a client: an invocation and, usually, a completion. ``Ops`` holds operations
-as numpy columns, with one row per operation, ordered by invocation. It uses rows and not pairs of events,
-because every checker needs each operation's interval. The order of events is stored separately from the
-times, in ``invoke_pos`` and ``complete_pos``, because histories from other tools have an order of events but
-no reliable times.
+as numpy columns, with one row per operation, ordered by invocation. One row holds both the invocation and the
+completion, because every checker needs each operation's interval. The order of events is stored separately from the
+times, in ``invoke_pos`` and ``complete_pos``, because histories from other tools have an order of events but no
+reliable times.
 """
 
 from __future__ import annotations

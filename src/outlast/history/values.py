@@ -14,7 +14,7 @@ from typing import Any, Final
 SET_KEY: Final = "'#{}"
 """The key that marks a JSON map as a set: ``{SET_KEY: [members]}``. A plain list would be mistaken for a vector.
 
-No EDN symbol has this spelling.
+The marker cannot be mistaken for an EDN symbol, because no symbol has this spelling.
 """
 _WORD: Final = re.compile(r"""(?:[:']|[^\W\d])[^\s,()\[\]{}"]*""")
 _CONSTANTS: Final = frozenset({"nil", "true", "false", "nan", "inf", "unknown"})

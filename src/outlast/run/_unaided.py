@@ -1,7 +1,7 @@
 """Delays the healing of a fault until the clients recover without help, or the downtime limit has passed.
 
-The failed host or service stays down in the meantime. So if the clients would recover only once Outlast heals the
-fault, the outage exceeds its limit. This applies to both drills and assessments.
+The failed host or service stays down in the meantime. If the clients cannot recover without that host or service, the
+outage therefore exceeds its limit. This applies to both drills and assessments.
 """
 
 from __future__ import annotations
@@ -75,8 +75,7 @@ class ClientRecovery:
         Without a limit, this returns True at once.
 
         Args:
-            earliest_ns: The earliest time from which the limit is counted. Normally it is counted from the
-                last commit.
+            earliest_ns: The limit is counted from this time or from the last commit, whichever is later.
         """
         if not self._limits_s:
             return True

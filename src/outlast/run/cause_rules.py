@@ -59,7 +59,7 @@ def rules_of(system: str) -> tuple[CauseRule, ...]:
 
 
 def diagnostician_for(document: RunDocument) -> Diagnostician:
-    """Return a ``Diagnostician``, which names the causes of a run's findings from the run's log rules and settings."""
+    """Return a ``Diagnostician`` that uses a run's log rules and settings to name the causes of its findings."""
     system = _logging_system(document.system, document.notes)
     settings, is_complete = _settings(document)
     noted = document.notes.get(RULE_SETTINGS)
@@ -183,8 +183,8 @@ def _kinds(cluster: Mapping[str, JSON]) -> Iterator[tuple[str, str]]:
 def _data(path: Path) -> object:
     """Parse a rule file.
 
-    Every run reads the built-in rules, so they are parsed with libyaml. libyaml is eight times as fast as the
-    usual parser. It implements only YAML 1.1, so it is not used for other rule files.
+    Every run reads the built-in rules, so they are parsed with libyaml, which is eight times as fast as the usual
+    parser. Other rule files use the usual parser, because libyaml implements only YAML 1.1.
     """
     import yaml  # type: ignore[import-untyped]  # comes with Patroni
 

@@ -85,8 +85,8 @@ class Bystander:
                     return
             elif signs:
                 at_ns, target, words = min(signs)
-                # Downtime is counted from the fault, so the fault must not be dated after the last
-                # acknowledgement.
+                # Downtime is counted from the fault's start. Date the fault no later than the last acknowledgement, or
+                # the beginning of the outage would not be counted.
                 at_ns = max(self._start_ns, min([at_ns, *self._load.last_acks().values()]))
                 self.records.append(FaultRecord("by_hand", (target,), at_ns, at_ns, at_ns, None, True, words))
                 self._say(f"at {seconds_between(self._start_ns, at_ns):.1f} s: {words}")

@@ -19,7 +19,7 @@ from outlast.web.lab_watch import LabWatch
 from outlast.web.run_index import RunIndex
 
 WAITING_MAX: Final = 500
-"""The number of events that may be queued for one browser page. On overflow, its stream ends and it reconnects."""
+"""The maximum length of one browser page's event queue. On overflow, the stream ends and the page reconnects."""
 
 LISTS_S: Final = 1.0
 QUIET_S: Final = 15.0
@@ -155,7 +155,7 @@ class Hub:
 def _is_local(lab: str) -> bool:
     """Return whether a lab is known to be one that Outlast runs itself, and not an attached cluster.
 
-    The result is False until the lab's spec file is written, because either is possible until then.
+    Until its spec file is written, a lab could be of either kind, so the result is False.
     """
     return (labs_folder() / lab / lookup.SPEC_NAME).exists() and not lookup.is_attached(lab)
 

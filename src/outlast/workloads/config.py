@@ -128,11 +128,11 @@ class WorkerConfig:
         ``served_by`` is how the server identified itself: a node name, or an address that may be followed by ``@``
         and the server's start time.
 
-        If the address is unknown, only that ``@`` suffix is returned, and readers of the recording resolve the
-        suffix to a name. Recording the address itself would make one node look like two writers.
+        An unknown address is dropped, because recording it would make one node look like two writers. The method then
+        returns only the ``@`` and the start time, which readers of the recording resolve to a name.
 
-        There is one exception. A worker without a ``nodes_file`` returns the unknown address if there is no suffix,
-        or if ``nodes`` is empty.
+        A worker without a ``nodes_file`` does return an unknown address in two cases: ``served_by`` has no start time,
+        or ``nodes`` is empty.
         """
         if served_by in self.nodes.values():
             return served_by

@@ -99,9 +99,11 @@ class ProgramLosses:
     def check(self, history: History, deadline: int) -> Finding:
         """Count the lost commits and the missing IDs.
 
-        A commit is *uncertain* if it was discarded and may have been acknowledged. If the program reported no IDs, a
-        loss within the limit is ``unknown`` instead of a pass in two cases: some commits may not have been observed,
-        or the uncertain commits could take the loss over the limit.
+        A commit is *uncertain* if it did not survive and Outlast cannot tell whether it was acknowledged.
+
+        A loss within the limit normally passes. It is ``unknown`` instead if the program reported no IDs and the true
+        loss could be higher. That is the case if Outlast may have missed some commits, or if the lost and uncertain
+        commits together exceed the limit.
         """
         record = record_of(history, self.workload)
         counts, ids = CommitCounts.of(history, record), record.ids or IdComparison()

@@ -17,13 +17,13 @@ from outlast.history.op import UNSENT, Outcome
 from outlast.units import NS_PER_S
 
 CLIENT_GRACE_S: Final = 1.0
-"""How long after a fault is healed a client's error is still attributed to that fault.
+"""The seconds after a fault's healing during which client errors are still attributed to the fault.
 
 A client that was refused during the fault backs off before it retries, so its error can appear after the healing.
 """
 
 WARM_UP_S: Final = 1.0
-"""The seconds at the start of the workload in which an operation that could not be sent is not counted as an error.
+"""The length of the workload's warm-up, during which an unsent operation does not count as an error.
 
 The workload counts as started once any client gets an acknowledgement, but at that time the other clients may still
 be logging in. An error from the database counts even during this time.

@@ -142,7 +142,10 @@ def _lost(history: History, acked: Mask, values: I64) -> I64:
 
 
 def _beyond(values: I64, tried: I64) -> I64:
-    """Return the surplus copies of values that are present more than once and more often than they were attempted."""
+    """Return the duplicates among ``values``.
+
+    Each attempt in ``tried`` explains one copy of a value. The first copy of a value is never a duplicate.
+    """
     place = np.arange(len(values)) - np.searchsorted(values, values)
     return values[(place > 0) & (place >= _counted(tried, values))]
 
@@ -205,8 +208,8 @@ def _evidence(history: History, indices: I64, cause: LostCause | None, what: str
 def _row(history: History, index: int, details: dict[str, JSON]) -> str:
     """Return how messages refer to a write's row, and add the row's ID to ``details`` if the payload has one.
 
-    A workload that names its rows provides ``row_name``, and starts the payload of each write with the row's
-    ID.
+    If the workload provides ``row_name``, that function turns the written value into the row's name. Such a workload
+    also puts the row's ID first in each write's payload.
     """
     ops = history.ops
     if (row_name := workload_member(ops.f_names[int(ops.f[index])], "row_name")) is None:

@@ -33,7 +33,7 @@ from outlast.checkers.linearizable.sweep import sweep
 from outlast.history.op import I64, Mask, Ops
 
 SWEPT_OPS = 200
-"""The minimum number of operations on a register for trying ``sweep``, a fast heuristic that finds a valid order.
+"""The number of operations that a register needs before the fast heuristic ``sweep`` is tried on it.
 
 With fewer operations, the full search is faster than preparing the sweep.
 """
@@ -45,9 +45,10 @@ _ROUNDS = 64
 def zones(model: Model, ops: Ops) -> Decision:
     """Decide linearizability for each register whose writes all have distinct values that differ from the initial one.
 
-    A register with repeated values is decided too if it has many operations, none is a compare-and-set, and the
-    heuristic ``sweep`` finds a linearization. A write with an unknown outcome can be ignored if its value was never
-    seen, because no operation depends on it.
+    For a register with repeated values, the heuristic ``sweep`` may still find a linearization. It is tried only if the
+    register has many operations and no compare-and-set.
+
+    A write with an unknown outcome is ignored if no operation saw its value, because nothing depends on that write.
     """
     all_ops = intervals(model, ops)
     all_ops = all_ops.only(~ops.f_is("read")[all_ops.op] | (all_ops.acked & (all_ops.value >= 0)))
@@ -120,10 +121,10 @@ class _Registers:
         return unheard_of(self.ops, (cells[others], places[others]), self.cell, self.writes, ("saw", "wrote"))
 
     def needed(self) -> tuple[Mask, Mask]:
-        """Return two masks: the operations that must have taken effect, and those that were fully analysed.
+        """Return two masks: the operations that must have taken effect, and those for which the answer is known.
 
         A write with an unknown outcome must have taken effect if an operation that took effect saw its value. Such
-        dependencies are traced for at most ``_ROUNDS`` steps. If that is not enough, the remaining operations with an
+        dependencies are traced for at most ``_ROUNDS`` steps. If the limit is reached, the remaining operations with an
         unknown outcome are left out of the second mask.
         """
         keep = self.ops.acked.copy()

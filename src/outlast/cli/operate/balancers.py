@@ -1,8 +1,8 @@
 """The ``pgbalancer-cluster`` program, which manages clusters with balancers from one JSON file.
 
-It offers the commands of pgbalancer's own tool as a thin layer over the labs that ``outlast`` uses. Each load
-balancer and its servers run in one lab, which is named after the cluster. The commands can also be written as
-options (``--init``). Without ``--config``, the file from the previous call is used.
+The program has the same commands as pgbalancer's own tool, but runs the clusters in Outlast labs. Each load balancer
+and its servers run in one lab, which is named after the cluster. A command can also be written as an option: ``--init``
+means ``init``. Without ``--config``, the file from the previous call is used.
 """
 
 from __future__ import annotations

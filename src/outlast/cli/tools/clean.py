@@ -123,7 +123,7 @@ def _finished(run: Path) -> bool:
 def _is_ended_assessment(folder: Path) -> bool:
     """Return whether a directory holds an assessment that has ended and was not interrupted.
 
-    An assessment that is still running is stored as "interrupted" too, so the two cannot be told apart.
+    Interrupted assessments are excluded, because a running assessment is stored as "interrupted" too.
     """
     try:
         return load_assessment(folder).ended != "interrupted"
@@ -132,7 +132,7 @@ def _is_ended_assessment(folder: Path) -> bool:
 
 
 def _is_idle(entry: Path) -> bool:
-    """Return whether a cache entry is safe to remove, because no lab can be running a program from it."""
+    """Return whether a cache entry is safe to remove. An entry that holds programs is safe only if no lab exists."""
     return entry.name not in (fetched_folder().name, "patroni", "programs") or not lookup.labs()
 
 

@@ -35,7 +35,7 @@ def run_caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
 
 
 def _side_effects(cases: Sequence[FailureCase]) -> Iterator[str]:
-    """Yield a warning for each new problem that applying only a part of the recommended fix would cause.
+    """Yield a warning for each new problem that appears if the user applies only a part of the fix.
 
     The fix is built up and tested in rounds. A problem is new if an earlier round found it and the runs without the
     fix did not.

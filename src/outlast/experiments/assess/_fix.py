@@ -96,7 +96,10 @@ def failing(cases: Sequence[FailureCase]) -> list[Confirmed]:
 
 
 def cannot_start(cases: Sequence[FailureCase]) -> bool:
-    """Return whether the cluster or the user's program failed to start in every run, and in enough runs to give up."""
+    """Return whether to give up because the cluster or the user's program does not start.
+
+    This requires at least ``FAILED_STARTS_MAX`` runs, and every run must have failed to start.
+    """
     runs = [run for case in cases for run in case.first.outcomes]
     return len(runs) >= FAILED_STARTS_MAX and all(
         run.is_cluster_error or run.is_program_error for run in runs
@@ -104,7 +107,7 @@ def cannot_start(cases: Sequence[FailureCase]) -> bool:
 
 
 def rounds_of(cases: Sequence[FailureCase]) -> list[FixRound]:
-    """Return the rounds of testing that the findings so far call for. Each round tests one proposed change.
+    """Return the rounds that are needed to fix the findings so far. Each round tests one proposed change.
 
     As a side effect, record the last round's change in each case, except the cases that the simulation proposed.
     """
@@ -140,8 +143,8 @@ def obsolete(cases: Sequence[FailureCase]) -> list[Trial]:
 def _came_first(finding: Confirmed) -> bool:
     """Return whether a finding appeared no later than the first conclusive run of its failure.
 
-    A finding that appears only when the failure is repeated is tested against the change that is already proposed. It
-    does not start a new round of testing with another change.
+    Only such a finding can start a new round with another change. A finding that first appears in a later run is tested
+    against the change that is already proposed.
     """
     runs = finding.case.first.outcomes
     return finding.kind in next(run for run in runs if finding.kind in run.found or not run.gap).found
@@ -190,7 +193,8 @@ def _proposals(
 def _undoes(kind: FindingKind, remedy: Remedy, other_kind: FindingKind, other: Remedy) -> bool:
     """Return whether two remedies pull the same setting in opposite directions.
 
-    A needless failover calls for longer timeouts, and the other kinds of finding call for shorter ones.
+    A needless failover calls for longer timeouts, whereas other findings can call for shorter ones. Two remedies
+    therefore conflict if exactly one is for a needless failover and they give a setting different values.
     """
     is_opposite = (kind is FindingKind.NEEDLESS_FAILOVER) != (other_kind is FindingKind.NEEDLESS_FAILOVER)
     return is_opposite and any(

@@ -1,7 +1,8 @@
 """The work of one worker process in a simulated fault search.
 
-A batch is a range of seeds, each of which selects a fault scenario to simulate, or a list of failing scenarios to
-minimise (see ``Polisher``). Outlast runs it as ``outlast search --simulate --batch FILE``.
+A batch holds either a range of seeds or a list of failing scenarios. Each seed selects a fault scenario to simulate.
+Each failing scenario is minimised (see ``Polisher``). Outlast runs a batch as ``outlast search --simulate --batch
+FILE``.
 """
 
 from __future__ import annotations

@@ -240,7 +240,7 @@ def _half(members: Sequence[str], targets: tuple[str, ...], rng: random.Random) 
 
 
 def _ring(members: Sequence[str], rng: random.Random) -> list[Rule]:
-    """Arrange the members in a random ring, in which each reaches only enough neighbours to form a majority.
+    """Arrange the members in a random ring, in which each member reaches a different majority: its neighbours.
 
     Three members are arranged in a line instead, because in a ring of three they would all be neighbours.
     Source: majorities-ring and bridge in Jepsen's nemesis.clj.

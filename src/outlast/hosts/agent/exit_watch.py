@@ -1,8 +1,8 @@
 """Detects the unexpected exit of a program that must keep running.
 
-Inside ``watching()``, every program that a host spawns is watched, including those spawned by child tasks. A
-program stops being watched when Outlast signals it to terminate, or spawns another program with the same name
-on the same host. Outside ``watching()``, nothing is watched.
+Inside ``watching()``, every program that a host spawns is watched, including those spawned by child tasks. The watch on
+a program ends when Outlast signals the program to terminate. The watch also ends when Outlast spawns another program
+with the same name on the same host. Outside ``watching()``, nothing is watched.
 """
 
 from __future__ import annotations
@@ -97,8 +97,8 @@ def unwatch(host: Host, name: str | None = None, pids: Collection[int] = ()) -> 
 def restartable(host: Host, name: str) -> Iterator[None]:
     """Stop watching a program during the block, so that the caller can restart it.
 
-    The restarted process is watched as usual. If the program was not restarted, the old process is watched
-    again after the block.
+    If the caller restarts the program, the new process is watched. Otherwise the watch on the old process resumes after
+    the block.
     """
     paused = _programs().pop((host.name, name), None)
     try:

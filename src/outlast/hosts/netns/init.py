@@ -25,8 +25,8 @@ HOST_NAMESPACES: Final = (
 class Init(HostAgent):
     """The init process of the lab or host whose directory is ``folder``.
 
-    New hosts inherit ``writable`` and ``visible``, except that a host cannot write to the lab's directory or
-    to another host's directory.
+    Each host that this process starts gets the same ``writable`` and ``visible`` directories. However, a host cannot
+    write to the lab's directory or to another host's directory.
 
     Args:
         writable: Directories that stay writable.

@@ -1,4 +1,4 @@
-"""Builds drills that break the services that writes depend on, such as proxies, and a rolling reboot of the hosts."""
+"""Builds the drills that break proxies and other services on the write path, and the rolling reboot drill."""
 
 from __future__ import annotations
 
@@ -75,10 +75,10 @@ class ServiceFailures:
         away_s = self._demotion_s + _AWAY_S if is_store else _AWAY_S
         if (service.program, fault) == ("keepalived", "process_kill"):
             # A killed keepalived leaves its virtual IP in place, so clients notice nothing until another host announces
-            # the address.
+            # the address. Keep keepalived down until that takeover has happened.
             away_s += _TAKEOVER_ADVERTS * self._catalog._circumstances.advert_s
-        # Keep the drill running after the fault: stopping a pooler may take DRAIN_S, and a restarted keepalived may
-        # take its address back.
+        # Clients can still be interrupted after the fault ends, so keep the drill running. A pooler may take DRAIN_S to
+        # stop, and a restarted keepalived may take its virtual IP back.
         after_s = facts_of(self._spec)["failback_s"] if service.target == ENTRY_HOST else 0
         return self._catalog.failure(
             f"{service.program}-{verb}",
@@ -132,7 +132,7 @@ class ServiceFailures:
                 yield self._host_loss(host, f"{host} loses power while the writes pass through it")
 
     def _lost_alone(self, failures: Sequence[FailureMode]) -> set[str]:
-        """Return the hosts for which one of `failures` consists only of powering off that host."""
+        """Return the hosts whose power failure is already tested by a single-step drill in `failures`."""
         names = {"primary": self._spec.primary().name}
         if len(self._catalog.standbys) == 1:
             names["sync-standby"] = self._catalog.standbys[0].name

@@ -79,9 +79,9 @@ _CORRECTION_COSTS = {
     "PostgreSQL's restart.",
     _UNANNOUNCED: "A host that gives up the virtual address sends one more VRRP advert.",
 }
-"""The drawback of each review rule's correction, which is shown when that correction is offered as a remedy.
+"""The drawback of the fix that each review rule proposes. Reports show it when they recommend that fix.
 
-Each key is the name of a review rule, and also the name under which a run reports the same problem as a cause.
+Each key is the name of a review rule. A run that finds the same problem uses that name for the cause.
 """
 _ROLE_COMMIT_ADVICE = (
     "The clients' role or database lowers synchronous_commit (psql's \\drds shows that), or one node's own file does. "
@@ -226,8 +226,8 @@ class AsWrittenSystem(System[StackCluster]):
     def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
         """Return the remedies to try for a symptom.
 
-        Usually these are the cluster manager's remedies. If the run showed that the cause is a problem that the
-        review also warns of (see ``_CORRECTION_COSTS``), the review's correction comes first.
+        Usually these are the cluster manager's remedies. Some causes also have a review rule (see
+        ``_CORRECTION_COSTS``). If the run found such a cause, that rule's correction comes first.
         """
         stack = stack_of(spec)
         if {"leader-key-overwritten", "leader-key-taken-back"}.intersection(symptom.causes):
@@ -375,7 +375,10 @@ def _correction(rule: str) -> Remedy:
 
 
 async def _publish_entry(cluster: StackCluster) -> None:
-    """Make the address to which clients connect reachable from this machine, unless a pooler renames the database."""
+    """Make the address to which clients connect reachable from this machine.
+
+    Nothing is published if the clients use another database name than the cluster's, such as a pooler's alias.
+    """
     options = conninfo_to_dict(cluster.routes()[0].dsn)
     ends = zip(str(options["hostaddr"]).split(","), cycle(str(options.get("port", "")).split(",")))
     for number, (address, port) in enumerate(ends if options["dbname"] == cluster.spec.database else ()):
@@ -400,7 +403,7 @@ def _entry_refusal(text: str, names: Mapping[str, str]) -> str | None:
 def _supply_passwords(lab: Lab, spec: ClusterSpec, stack: Stack) -> credentials.Credentials:
     """Create the lab's credentials from the passwords in the user's files.
 
-    The workload's role gets a generated password if it has none, and is added to the poolers' password files where
+    If the workload's role has no password, generate one. Also add that role to the poolers' password files where
     needed.
     """
     if (lab.folder / credentials.FILE).exists():

@@ -26,8 +26,8 @@ class PlatformRequest:
     Attributes:
         name: The name of the lab, if the user gave one.
         options: The platform-specific options that the user gave. The platform rejects unknown ones.
-        earlier: A function that takes a lab name. It returns the ``AttachedSpec`` from the existing cluster file
-            that attaching under that name would overwrite, or None.
+        earlier: Looks up an earlier attachment by lab name. It returns the ``AttachedSpec`` from the cluster file that
+            a new attachment would overwrite, or None if there is no such file.
     """
 
     url: str

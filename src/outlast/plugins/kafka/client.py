@@ -250,7 +250,7 @@ async def consume(config: WorkerConfig, partition: int, *, read_committed: bool 
 
 
 def _number(value: bytes) -> int:
-    """Return a message's number, or -1 if it is not a number and so cannot have come from the workload."""
+    """Return the integer in a message, or -1 for any other content. The workload writes only integers."""
     try:
         return int(value)
     except ValueError:

@@ -107,7 +107,7 @@ async def uncordon(kubectl: Kubectl, machine: str, mark: str) -> None:
 
 
 async def uncordon_abandoned(kubectl: Kubectl) -> list[str]:
-    """Lift the cordons that dead Outlast processes left for this namespace, and return the nodes' names.
+    """Lift the cordons of dead Outlast processes that tested this namespace, and return the nodes' names.
 
     Raises HostError if a cordon is still in use, and KubectlError if a request fails.
     """

@@ -39,7 +39,7 @@ class PodLink:
 
 @dataclass(frozen=True, slots=True)
 class PodPeers:
-    """The addresses and ports of a pod's peers that stay constant during a network fault, unlike pod addresses.
+    """The stable addresses and ports of a pod's peers. Pod addresses are left out: they can change during a fault.
 
     Attributes:
         ports: PostgreSQL's port in each node's pod.
@@ -91,7 +91,8 @@ class PodPeers:
         for node in nodes:
             yield node, pods[node].address, self.ports[node], ports
         if DCS in peers:
-            # Block only the DCS's port, because the kubelet's probes may come from the API server's address.
+            # Block only the DCS's port, not the whole address. The kubelet's probes must still reach the pod, and they
+            # may come from the API server's address.
             for address, port in self.dcs:
                 if usual_ports or not ports or port in ports:
                     yield self.dcs_peer(address, port), address, port, (port,)
@@ -118,10 +119,12 @@ def is_ipv4(address: str) -> bool:
 
 
 async def api_endpoints(kubectl: Kubectl) -> list[Server]:
-    """Return the API server's endpoints, which Patroni may use instead of its Service. Raises UnavailableError.
+    """Return the API server's endpoints. Raises UnavailableError.
 
-    A role that is limited to one namespace may be unable to read them. The API's discovery document then provides
-    one endpoint. Because there may be others, the wildcard address ``ANY_SERVER`` is added with the same port.
+    Patroni may connect to these endpoints directly, and so bypass the API server's Service.
+
+    A role that is limited to one namespace may be unable to read the endpoints. The API's discovery document then
+    provides one endpoint. Because there may be others, the wildcard address ``ANY_SERVER`` is added with the same port.
     """
     try:
         listed = await kubectl.raw(

@@ -60,7 +60,10 @@ class PodSignal(EphemeralFault):
             )
 
     async def plan(self, target: str, injection: Injection) -> MachineAction:
-        """Plan to signal the program by name, which is safe because the process namespace holds no other server."""
+        """Plan to signal the program by name.
+
+        The name cannot match another database server's processes, because the PID namespace holds only this server.
+        """
         program = self._programs[str(injection.params["process"])]
         undo = [{"signal": "SIGCONT", "to": program}] if self.lasts else []
         return MachineAction(target, [{"signal": self._signal, "to": program}], undo)

@@ -1,9 +1,12 @@
 """Outlast's agent next to each Pgpool-II instance (balancer), for clusters with a watchdog or ``primary_lease``.
 
-It maintains this balancer's copy of the leadership record, which names the current primary. It also renews the
-primary's lease, a time-limited permission to run that Outlast adds to fence an isolated primary (see ``lease.py``).
-Finally, it moves the virtual IP for the watchdog, because Pgpool-II lacks the privilege to do that and a lab has
-no sudo.
+The agent maintains this balancer's copy of the leadership record, which names the current primary.
+
+The agent renews the primary's lease, which is a time-limited permission to run. Outlast adds this lease to fence an
+isolated primary (see ``lease.py``).
+
+The agent also moves the virtual IP for the watchdog. Pgpool-II lacks the privilege to do that itself, and cannot use
+sudo in a lab.
 """
 
 from __future__ import annotations

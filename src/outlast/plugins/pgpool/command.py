@@ -98,8 +98,8 @@ class Commands:
         """Promote a standby if the failed node is the primary. Raises CommandError if no choice is safe."""
         # Ignore a repeated call for a backend that is attached again. Since 4.4, Pgpool-II repeats the
         # command for every backend that went down earlier in the same queue of requests, even if the backend
-        # has since been attached and promoted. If no backend is left (new_main is UNKNOWN), Pgpool-II does
-        # not write STATUS, so that file cannot be trusted.
+        # has since been attached and promoted. The test for an attached backend reads STATUS. Skip the test if no
+        # backend is left (new_main is UNKNOWN), because Pgpool-II does not update STATUS in that case.
         if new_main != UNKNOWN and self._is_attached(failed):
             say(f"{self._nodes[failed].name} is still attached; nothing to do")
             return
@@ -177,9 +177,9 @@ class Commands:
         """Fence an unreachable primary: stop renewing its lease, and wait until the lease has expired.
 
         The lease is Outlast's addition (see ``lease.py``). The primary is killed unless a majority of the Pgpool-II
-        instances keep renewing it.
+        instances keep renewing the lease.
 
-        Raises CommandError unless a majority of the instances agree to stop renewing it.
+        Raises CommandError unless a majority of the instances agree to stop the renewals.
         """
         lease.withhold(self._folder, term)
         order = {"do": "withhold", "term": term}
@@ -266,7 +266,7 @@ class Commands:
         agent_protocol.tell(self._folder, self._address, {"do": what, "address": address}, STATE_TIMEOUT_S)
 
     def _wait_for(self, node: CommandNode, primary: CommandNode) -> None:
-        """Add a standby that is following again to the synchronous standbys, if it is eligible."""
+        """Make commits wait for a standby that has rejoined, if that standby is eligible to be synchronous."""
         with self._record() as record:
             if (
                 self._sync == "off"

@@ -54,7 +54,7 @@ class AutomaticUpgrades:
     def _is_unasked(self) -> bool:
         """Return whether needrestart restarts services without asking.
 
-        That is Ubuntu's default since 24.04, whose APT hook passes ``-m u``.
+        That is the default since Ubuntu 24.04, where the APT hook runs needrestart in its Ubuntu mode (``-m u``).
         """
         if mode := self._last(_NEEDRESTART_FILE, r"^\s*\$nrconf\{restart\}\s*=\s*['\"](\w)"):
             return mode.text == "a"

@@ -149,9 +149,9 @@ class _ServerSetup:
             )
         if own := site.pick(host, [file for file in site.files if file.path.name.endswith("first-boot.sh")]):
             site.put(host, FIRST_BOOT, own)
-        # Put a postgresql.conf into the data directory that includes the real one, so that a script's plain "pg_ctl
-        # -D" works too.
         else:
+            # A script may run a plain "pg_ctl -D", which looks for postgresql.conf in the data directory. Put a
+            # file there that includes the real postgresql.conf.
             pointer = (
                 f"hba_file = '{self.directory}/pg_hba.conf'\ninclude '{self.directory}/postgresql.conf'\n"
             )

@@ -94,7 +94,8 @@ def _with_loose_files(stack: Stack, cluster: LooseCluster) -> Deployment:
 def _program_of(stack: Stack, loose: LooseFile) -> str:
     """Return the program whose review rules apply to a file that is on no host, or "".
 
-    A hosts file or show-config output applies to the whole cluster, so it is added to `stack` instead.
+    A hosts file and the output of ``patronictl show-config`` apply to the whole cluster. For these files, this function
+    stores the content in `stack` and returns "".
     """
     kind = loose.kind
     if kind == "hosts":

@@ -16,7 +16,7 @@ from outlast.plugins.kubernetes.operators.base import dig
 from outlast.plugins.kubernetes.pod import Pod
 
 _TIMEOUT_S: Final = 600.0
-"""The seconds allowed for the start. It is long because the nodes may have to pull images."""
+"""How long to wait for the Cluster to start. The timeout is long because the nodes may have to pull images."""
 _STUCK_S: Final = 60.0
 """How long a pod may keep failing or stay unscheduled before the start is abandoned.
 

@@ -51,7 +51,10 @@ def check_wal_limits(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_wal_volume(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report a WAL volume of at most 1 GiB if max_wal_size has its default of 1 GiB. Many examples use that size."""
+    """Report a WAL volume of at most 1 GiB if max_wal_size is not set.
+
+    max_wal_size defaults to 1 GiB, so WAL alone can fill such a volume. Many example manifests use 1 GiB volumes.
+    """
     for volume in cluster.wal_volumes():
         if volume.value <= _USUAL_WAL_BYTES and not cluster.parameter("max_wal_size"):
             yield Problem(volume.at)

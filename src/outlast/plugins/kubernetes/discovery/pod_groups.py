@@ -94,8 +94,7 @@ def _groups(pods: Sequence[Pod]) -> list[PodGroup]:
 def _also_called(group: PodGroup, name: str) -> bool:
     """Return whether ``name`` is another name for a cluster that has no Kubernetes operator.
 
-    It is if the owner of one of the pods, such as a StatefulSet, has that name, or if every pod has a label with
-    that value.
+    Two kinds of name count: the name of a pod's owner, such as a StatefulSet, and a label value that every pod has.
     """
     return not group.kind.resource_type and (
         any(owner_of(pod)[1] == name for pod in group.pods)

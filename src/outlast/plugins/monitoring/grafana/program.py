@@ -27,8 +27,8 @@ CONFIG_FILE: Final = "grafana.ini"
 ADMIN: Final = "grafana-admin"
 """The login of Grafana's administrator.
 
-The login is not ``admin``, because the lab stores this password and the passwords of its database users by user
-name, and a database user may be called ``admin``.
+The lab stores the passwords of Grafana and of the database users together, keyed by login. A database user may be
+called ``admin``, so Grafana's administrator needs a different login.
 """
 
 _PACKAGE_HOME: Final = Path("/usr/share/grafana")

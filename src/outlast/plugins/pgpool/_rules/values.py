@@ -66,8 +66,9 @@ INVALID_VALUE: Final = ReviewRule(
 def check_integers(deployment: Deployment) -> Iterator[Problem]:
     """Report an integer setting with an invalid value.
 
-    Releases before 4.2 ignore text after the digits. A file without ``backend_clustering_mode``, which 4.2
-    introduced, may be meant for such a release, so the finding for a malformed number is then marked as uncertain.
+    Releases before 4.2 ignore text after the digits, so a malformed number may work there. Release 4.2 also introduced
+    ``backend_clustering_mode``. If a file lacks that setting, it may be meant for an older release, and a finding about
+    a malformed number is uncertain.
     """
     for pgpool, at in _literal_lines(deployment):
         integer = integer_of(at.key)
@@ -83,7 +84,8 @@ def check_integers(deployment: Deployment) -> Iterator[Problem]:
 def check_choices(deployment: Deployment) -> Iterator[Problem]:
     """Report an enumerated setting with an unknown value.
 
-    The finding is uncertain unless the value resembles a known value, because a newer release may accept it.
+    A newer release may accept the value, so the finding is normally uncertain. The finding is certain if the value
+    looks like a typo of a known value.
     """
     for pgpool, at in _literal_lines(deployment):
         choices = CHOICES.get(at.key)
@@ -130,8 +132,8 @@ def check_flags(deployment: Deployment) -> Iterator[Problem]:
 def check_switches(deployment: Deployment) -> Iterator[Problem]:
     """Report a boolean setting that is neither on nor off.
 
-    Such a value does not stop Pgpool-II from starting. It is therefore harmless, and is not reported, if a later line
-    overrides it.
+    Such a value does not stop Pgpool-II from starting. If a later line overrides the value, it has no effect and is not
+    reported.
     """
     for pgpool, at in _literal_lines(deployment):
         if at.key in SWITCHES and as_boolean(at.text) is None and _counts(pgpool, at):

@@ -51,7 +51,8 @@ _FIRST_NORMAL_OID: Final = 16384
 def _is_created(relation: Relation) -> bool:
     """Return whether a relation was created after initdb.
 
-    This excludes the catalogs of template databases, to which autovacuum also writes.
+    Autovacuum also writes to the catalogs of template databases. initdb created those catalogs, so this test filters
+    out such writes.
     """
     return relation[0] > 0 and relation[1] >= _FIRST_NORMAL_OID
 

@@ -44,7 +44,7 @@ class DeployedEditor(ConfigEditor, ABC):
 
 
 def _name_in_diff(file: str, change: SettingsChange) -> str:
-    """Record a file's original text in ``change.snapshot``, for later diffs, and return the file's name there.
+    """Save a file's original text in ``change.snapshot``, and return the name that diffs use for the file.
 
     Paths that resolve to the same file through symbolic links get the same name.
     """

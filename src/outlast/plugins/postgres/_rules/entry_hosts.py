@@ -175,7 +175,7 @@ def _pooled_write_ports(host: str, address: str, deployment: Deployment) -> set[
     compares_files=True,
 )
 def check_auth_users(deployment: Deployment) -> Iterator[Problem]:
-    """Report a PgBouncer whose auth file lacks ``auth_user``, or has a different password for it than most others.
+    """Report an auth file that lacks ``auth_user``, or disagrees with most other auth files on its password.
 
     A plain password is compared only with a plain password, and an MD5 hash only with an MD5 hash. SCRAM secrets
     are never compared, because different salts give different secrets for the same password.
@@ -204,7 +204,10 @@ def check_auth_users(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _needs_password(pooler: PgbouncerConfig, database: PooledDatabase, deployment: Deployment) -> bool:
-    """Return whether every node requires a password from PgBouncer's ``auth_user``, whichever host it connects from."""
+    """Return whether every node requires a password from PgBouncer's ``auth_user``.
+
+    This must hold for every address from which the connection may come.
+    """
     if not deployment.stack.is_by_host or not deployment.nodes or database.host[:1] in ("", "/", "@"):
         return False
     login = (database.dbname, pooler.auth_user_of(database))

@@ -161,7 +161,7 @@ def check_admitted_clients(deployment: Deployment) -> Iterator[Problem]:
 
 
 def _sample_clients(rule: HbaRule, deployment: Deployment) -> Iterator[tuple[tuple[str, str], str]]:
-    """Yield example clients that a pg_hba rule admits, as ((database, user), host). No host is a database node.
+    """Yield example clients that a pg_hba rule admits, as ((database, user), host). Database nodes are left out.
 
     The database or the user is "" if the rule does not give a literal name, as with ``all``.
     """

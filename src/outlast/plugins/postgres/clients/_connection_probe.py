@@ -45,9 +45,10 @@ A backend that waits for a synchronous standby keeps waiting after its client ha
 the lock, so later attempts return at once instead of also waiting and using up the server's connection slots.
 """
 _WITHOUT_TABLE: Final = b"SELECT txid_current()"
-"""The statement to use if the user's program has dropped the probe's table, so that this does not count as downtime.
+"""The statement that replaces the insert if the user's program has dropped the probe's table.
 
-Like the insert, this statement succeeds only on a primary.
+Without this fallback, the missing table would count as downtime. Like the insert, this statement succeeds only on a
+primary.
 """
 _UNUSABLE_TABLE: Final = "42"
 """The class of SQLSTATEs for missing objects and privileges."""
@@ -57,13 +58,15 @@ PATIENCE_NS: Final = 3 * RETRY_NS
 LONGER_WAITS: Final = (16, 4, 1)
 """Multipliers for a connection attempt's timeout.
 
-Counting from the last commit, every 16th attempt waits 16 times as long as usual, and otherwise every 4th waits 4
-times as long. This lets a slow login succeed eventually, while at most 8 attempts are open at a time.
+Attempts are counted from the last commit. Every 16th attempt waits 16 times as long as usual. The other attempts whose
+number is a multiple of 4 wait 4 times as long. This lets a slow login succeed eventually, while at most 8 attempts are
+open at a time.
 """
 DRAIN_NS: Final = 3 * NS_PER_S
 """How long a failing probe keeps trying after the workload ends.
 
-The workload's clients may have seen the recovery before the probe did.
+The workload's clients may have seen the recovery before the probe did. The extra time lets the probe see the recovery
+too.
 """
 _NO_ANSWER: Final = "no response"
 

@@ -21,7 +21,8 @@ def with_timeouts(config: WorkerConfig, timeouts: Timeouts) -> WorkerConfig:
             config = replace(config, query_timeout_s=seconds)
         elif name == "connect":
             config = replace(config, connect_timeout_s=seconds)
-            # Only external programs use this option. Outlast's workers enforce their own deadline.
+            # libpq's connect_timeout matters only for a workload that runs an external program. Outlast's own workers
+            # enforce connect_timeout_s themselves.
             libpq["connect_timeout"] = max(1, round(seconds)) if seconds else 0
         elif name in KEEPALIVES:
             libpq[name] = int(seconds) or None

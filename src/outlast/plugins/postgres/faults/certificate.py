@@ -81,7 +81,7 @@ class CertificateFault(Fault):
         return Effect(True, "; ".join(seen))
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Return an ``End`` if the original certificate is back although the fault has not been healed, or else None.
+        """Return an ``End`` if the original certificate came back before the healing. Otherwise return None.
 
         This compares files instead of trying a TLS handshake, because repeated failed handshakes would fill the
         server's log.

@@ -16,7 +16,11 @@ from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows
 from outlast.systems.base import Cluster
 
 SEGMENTS_MAX: Final = 64
-"""An upper bound on the number of recycled segments that a server keeps. The default min_wal_size is 5 segments."""
+"""The maximum number of WAL switches that the fault forces.
+
+The server needs new disk space only after it has used up its recycled segments. The limit is well above the default
+min_wal_size, which keeps 5 segments.
+"""
 
 _CHECKPOINTER: Final = """
 SELECT pg_is_in_recovery(), pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'

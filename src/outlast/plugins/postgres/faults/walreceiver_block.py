@@ -1,6 +1,6 @@
 """Faults that suspend a standby's WAL receiver. Its connection stays open, but it confirms no more WAL.
 
-This also makes it possible to cancel a commit that is waiting for a synchronous standby. PostgreSQL then reports
+If that standby is synchronous, commits wait for it, and a fault can cancel a waiting commit. PostgreSQL then reports
 success, with a warning that the transaction is committed only locally (PostgreSQL manual, "Planning for High
 Availability"). If the commit's session is terminated instead, the commit stands, but the client gets no reply.
 """
@@ -246,8 +246,8 @@ def _logged_since(cluster: Cluster, injection: Injection, target: str, message: 
 
 async def _signal(cluster: Cluster, injection: Injection, number: signal.Signals) -> None:
     for target in _blocked(injection):
-        # The host may be missing. A suspended standby need not be one of the fault's targets, so it may have been
-        # removed from the lab while the fault was active.
+        # The fault also suspends standbys that are not its targets. Such a standby may have been removed from the lab
+        # while the fault was active, so its host may be missing.
         host = cluster.lab.hosts.get(target)
         if host is not None and host.is_on:
             await host.signal(number, pids=pids_of(injection, "receivers", target))

@@ -1,4 +1,4 @@
-"""Helpers for the importers of Kubernetes files: they read a file's objects, pod counts and versions in image tags."""
+"""Helpers with which importers read Kubernetes objects, pod counts and the version in an image tag."""
 
 from __future__ import annotations
 

@@ -157,6 +157,9 @@ class SqlWorkload(Workload):
 
 
 def refuse_tls(workload: Workload, spec: ClusterSpec) -> None:
-    """Raise UnavailableError if the cluster uses TLS. This is for programs that are not given the CA certificate."""
+    """Raise UnavailableError if the cluster uses TLS.
+
+    A workload calls this function if its client program does not receive the lab's CA certificate.
+    """
     if spec.tls:
         raise UnavailableError(f"the workload {workload.name} does not support TLS", hint="use --set tls=off")

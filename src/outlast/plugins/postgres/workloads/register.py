@@ -32,7 +32,8 @@ _CAS: Final = (
 class RegisterWorkload(SqlWorkload):
     """Operates on the registers in ``outlast_register``.
 
-    A new register regularly replaces an old one, which keeps the search for a linearization short.
+    A new register regularly replaces an old one. Each register therefore has a short history, which the linearizability
+    checker can search quickly.
     """
 
     name: ClassVar[str] = "register"

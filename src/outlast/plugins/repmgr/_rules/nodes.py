@@ -49,8 +49,8 @@ def _with_parameters(deployment: Deployment) -> Iterator[tuple[RepmgrNode, FileS
 def check_syntax(deployment: Deployment) -> Iterator[Problem]:
     """Report syntax errors in repmgr.conf, unless repmgr is known to be older than version 5.
 
-    repmgr 4 was lenient, but repmgr 5 uses PostgreSQL's strict parser. PostgreSQL 12 and later require repmgr
-    5.
+    repmgr 4 was lenient, but repmgr 5 uses PostgreSQL's strict parser. If the repmgr version is unknown, the finding is
+    still certain on PostgreSQL 12 and later, because those versions require repmgr 5.
     """
     for service, node in zip(deployment.configured("repmgrd"), deployment.repmgr_nodes, strict=True):
         if node.version and is_older(node.version, "5"):
@@ -118,7 +118,10 @@ def check_addresses(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_remote_conninfo(deployment: Deployment) -> Iterator[Problem]:
-    """Report a ``conninfo`` with localhost, a socket directory, or no host, in which case libpq uses a Unix socket."""
+    """Report a ``conninfo`` that names localhost, a socket directory or no host.
+
+    Without a host, libpq uses a Unix socket.
+    """
     for node in deployment.repmgr_nodes:
         host = node.connection.get("hostaddr") or node.login["host"]
         lacks_host = not host and bool(node.connection) and "service" not in node.connection
@@ -142,7 +145,10 @@ def check_remote_conninfo(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_connect_timeout(deployment: Deployment) -> Iterator[Problem]:
-    """Report a ``conninfo`` without ``connect_timeout``. Standbys ping the primary with the primary's ``conninfo``."""
+    """Report a ``conninfo`` without ``connect_timeout``.
+
+    The primary's ``conninfo`` matters too, because the standbys use it to ping the primary.
+    """
     for node in deployment.repmgr_nodes:
         if not node["conninfo"].text or "connect_timeout" in node.misspelt_keywords.values():
             continue  # other rules report a missing conninfo or a misspelt keyword

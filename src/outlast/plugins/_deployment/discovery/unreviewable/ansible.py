@@ -30,7 +30,7 @@ _KNOWN_ROLES: Final = {
 _OWN_VARIABLES: Final = ("with_haproxy_load_balancing", "pg_cluster:")
 """Variables which show that a repository's templates belong to Autobase or Pigsty.
 
-Outlast's importers know what those templates generate.
+Such a repository can be imported despite its templates, because Outlast's importers know what they generate.
 """
 _CLUSTER_GROUP: Final = re.compile(
     r"postgres|patroni|repmgr|database|etcd|consul|zookeeper|proxy|balancer|bouncer|keepalived"
@@ -83,9 +83,9 @@ def _in_use(files: Sequence[RepositoryFile]) -> list[RepositoryFile]:
 
 
 def _translatable(repository: RepositoryFiles, *, has_templates: bool) -> Iterator[Unreviewable]:
-    """Describe each Autobase or Pigsty inventory that can be imported.
+    """Describe each Autobase or Pigsty inventory that Outlast can translate into a cluster file.
 
-    If the repository has neither inventories nor tasks, its variable files are tried instead.
+    If the repository has no inventory files and no task files, try to translate its variable files instead.
     """
     files = repository.of("inventory", "variables", "tasks")
     if has_templates and not any(word in file.text for file in files for word in _OWN_VARIABLES):
@@ -159,7 +159,10 @@ def _cluster_groups(names: Sequence[str]) -> list[str]:
 
 
 def _destination(host: str, variables: Mapping[str, object]) -> str:
-    """Return the SSH destination of an inventory host, or "" if it has none, as with a forwarded local port."""
+    """Return the SSH destination of an inventory host, or "" if it has none.
+
+    A loopback address, such as that of a forwarded port, does not count as a destination.
+    """
 
     def setting(name: str) -> str:
         return str(variables.get(f"ansible_{name}") or variables.get(f"ansible_ssh_{name}") or "")

@@ -31,8 +31,8 @@ class _PasswordOption(NamedTuple):
 class _Argument(NamedTuple):
     """One argument of a shell command.
 
-    For ``-p'x'``, `option` is ``-p``, and `place` holds the position and value of ``x``. `option` is "" unless an
-    option directly precedes a quoted value in this way.
+    If a quoted value is attached to an option, as in ``-p'secret'``, `option` is ``-p`` and `place` covers only
+    ``secret``. For any other argument, `option` is "".
     """
 
     place: SecretPlace

@@ -1,6 +1,6 @@
 """State shared by the adapters, which connect Patroni's real code to the simulated cluster.
 
-It identifies the current run and node, and detects exceptions that indicate a bug in the simulation.
+This module tracks the current run and node, and detects exceptions that indicate a bug in the simulation.
 """
 
 from __future__ import annotations

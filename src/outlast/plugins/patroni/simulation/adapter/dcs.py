@@ -169,7 +169,10 @@ class EtcdPool:
         return SimpleNamespace(status=status, data=json.dumps(reply).encode())
 
     def _wait_for(self, member: str, timeout: Any, retries: int, *, needs_leader: bool) -> None:
-        """Wait until a member responds. Like urllib3, retry only the connection attempt. Raises OSError."""
+        """Wait until a member responds. Raises OSError.
+
+        ``retries`` extends only the wait for a connection, not the wait for the response. urllib3 behaves the same way.
+        """
         world, node = self._context.world, self._context.node
 
         def connects() -> bool:
@@ -224,7 +227,7 @@ def install(sandbox: Sandbox, context: Context) -> None:
         ),
         "dns": stand_in(resolver=None),
     }
-    # Patroni's ``interrupt`` module gets the real urllib3, because it only subclasses urllib3's connections.
+    # Patroni's ``interrupt`` module needs urllib3 only for base classes, so the module can have the real library.
     sandbox.overrides["patroni.interrupt"] = {"urllib3": urllib3}
     context.expected += (etcd.EtcdException,)
 
@@ -237,7 +240,8 @@ def connect(sandbox: Sandbox, context: Context) -> None:
     base, etcd3 = sandbox.load("patroni.dcs.etcd"), sandbox.load("patroni.dcs.etcd3")
     base.DnsCachingResolver = lambda: stand_in(resolve_async=nothing, remove=nothing)
     base.AbstractEtcdClientWithFailover._update_dns_cache = staticmethod(nothing)
-    # Make sets ordered. Patroni tries etcd's members in set order, which would differ between processes.
+    # Make sets ordered. Patroni tries etcd's members in the iteration order of a set, and that order normally differs
+    # between Python processes.
     base.set = dict.fromkeys
     etcd3.base64_encode = lambda text: text if isinstance(text, str) else text.decode()
     etcd3.base64_decode = str
