@@ -21,7 +21,7 @@ DIFFERENCES_CHECK: Final = "differences"
 _SERVER_SYMPTOMS: Final = ("lost-writes", "two-writers", "failover", "node-behind", "restore")
 """The kinds of failure that depend only on the database servers and their cluster manager.
 
-They cannot be blamed on a lab whose clients reach the primary in a different way than the user's clients do.
+The way in which clients reach the primary cannot cause them, so a lab that routes clients differently is not to blame.
 """
 
 
@@ -68,7 +68,8 @@ def _can_cause(part: ReplacedPart, finding: Finding, cluster: Mapping[str, objec
     if part == "routing":
         return definition_of(finding.name).symptom not in _SERVER_SYMPTOMS
     if finding.evidence and finding.evidence[0].details.get(WITHOUT_FAILOVER):
-        # The lab is not to blame: a standby can serve stale reads in every synchronous mode.
+        # The stale reads happened without a failover. A standby can serve such reads in every synchronous mode, so
+        # the lab is not to blame.
         return False
     return part == "replication" or not _is_inherent(finding, cluster)
 

@@ -28,7 +28,7 @@ SPEC_NAME: Final = "cluster.json"
 LOOK: Final = "look"
 """The value of ``open_lab``'s ``act`` argument that requests read-only access, which every cluster allows."""
 RESTORED_MARK: Final = "restored.json"
-"""The name of a marker file in a host's directory. It describes a server that was restored from a backup there."""
+"""The name of a file in a host's directory that describes a server restored from a backup on that host."""
 
 _NAME: Final = re.compile(r"[a-z0-9]([a-z0-9_.-]{0,40}[a-z0-9])?")
 
@@ -65,7 +65,7 @@ def _is_temporary(name: str) -> bool:
 
 
 def labs_to_show() -> tuple[str, ...]:
-    """Return the names of all labs: first the user's own, then the temporary labs of running drills and suites."""
+    """Return the names of all labs: permanent labs first, then the temporary labs of running drills and suites."""
     return tuple(sorted(labs(), key=_is_temporary))
 
 
@@ -165,8 +165,8 @@ def reload(cluster: Cluster) -> Cluster:
     if not path.exists():
         return cluster
     stored = read_stored_cluster(path)
-    # If the systems differ, `cluster` represents just the lab's DCS (such as etcd). The members of a DCS never
-    # change, so it needs no reload.
+    # If the systems differ, `cluster` is not the whole cluster but only its DCS (such as etcd). A DCS needs no
+    # reload, because its members never change.
     is_dcs_only = stored.system != cluster.spec.system
     if is_dcs_only or stored == cluster.spec:
         return cluster

@@ -30,7 +30,7 @@ from outlast.text_encoding import SAVE_AS_UTF8
 BYTES_MAX = 256 * 1024
 """The maximum size of a document, in bytes.
 
-Real documents have a few KB, and the YAML parser takes seconds for one that exceeds this limit.
+Real documents take a few KB. The YAML parser would need seconds for a document above this limit.
 """
 
 Parser = Callable[[str], tuple[object, Lines]]
@@ -148,8 +148,8 @@ def parse_document(text: str, *, file: str, suffix: str = "", parser: Parser | N
     except ReadError as error:
         raise syntax_error(error, text, file) from error
     try:
-        # An explicit `parser` means that the file belongs to another program. Allow undecodable bytes in its
-        # strings, because a string can embed a script or a configuration file with comments in any encoding.
+        # An explicit `parser` means that the file belongs to another program. Its strings may embed scripts or
+        # configuration files, whose comments can be in any encoding. So allow undecodable bytes in strings.
         plain = _Plain(lines, allow_undecoded=parser is not None).value(value, ())
     except ReadError as error:
         raise ConfigError(error.message, file=file, line=error.line) from error

@@ -7,6 +7,6 @@ from typing import Final
 RULE_SETTINGS: Final = "rule_settings"
 """A key in a run's ``notes``.
 
-Its value holds settings that are not in the cluster file, but are needed by the rules that find a failure's cause
-in the logs.
+Its value holds settings that are not in the cluster file. The rules that search the logs for a failure's cause need
+these settings.
 """

@@ -69,7 +69,7 @@ def load_ops(path: Path) -> Ops:
 
 
 def _ops(batches: list[dict[str, CArrayView]]) -> Ops:
-    columns: dict[str, Any] = {}  # numpy arrays; mypy cannot tell which field each of them fills
+    columns: dict[str, Any] = {}  # Any, because mypy cannot match these numpy arrays to the fields of Ops
     for name, dtype in _PLAIN.items():
         columns[name] = np.concatenate([arrow.column_of(batch[name]) for batch in batches]).astype(dtype)
     for name, absent in _NULLABLE.items():

@@ -147,8 +147,8 @@ class Expectation:
     Attributes:
         outcome: A description of how the run compared with the expectation.
         expected: The expectation in its JSON form.
-        run: The run's original verdict and checks, or None if the report still has them. A suite may replace them
-            in the report with a check of whether the expectation was met.
+        run: The run's original verdict and checks, if the suite replaced them in the report with a check of the
+            expectation. Otherwise None.
     """
 
     outcome: str
@@ -259,7 +259,7 @@ class RunReport:
 
     @property
     def fast_forward_note(self) -> str:
-        """A warning that lists what was not checked because the run skipped failure detection, or "" if it did not."""
+        """A warning that lists the checks that fast-forward left out, or "" if the run did not use fast-forward."""
         if not self.fast_forward:
             return ""
         unjudged = (flattered_limit(check.name) or check.name for check in self.checks if not check.judged)

@@ -67,7 +67,7 @@ def own_route(cluster: Cluster) -> str:
 
 
 def with_route(spec: ClusterSpec, kind: str | None) -> ClusterSpec:
-    """Return the spec with the services that the route ``kind`` needs, such as HAProxy, added if they are missing.
+    """Return the spec after adding any missing services, such as HAProxy, that the route ``kind`` needs.
 
     Raises:
         UnavailableError: One of the route's services cannot run here.

@@ -162,10 +162,10 @@ class FeatureWatch:
     async def _compare_with_first_primary(
         self, cluster: ShowsFeatures, before: Sequence[FeatureState]
     ) -> None:
-        """Record a temporary failure for each feature that was broken on the first primary but works now.
+        """Record a lapse for each feature that was broken on the first primary but works on the current one.
 
-        This applies only if the primary has changed. Such a feature evidently can work in this lab, so a limitation
-        of the lab does not explain why it was broken.
+        A lapse is a temporary failure. The feature works in this lab now, so a limitation of the lab cannot explain
+        the earlier failure. Nothing is recorded if the primary has not changed.
         """
         for first in before:
             if first.level or not first.node or first.name in self._lapses:

@@ -33,9 +33,8 @@ class FailureMode:
             remaining risk and does not fail the assessment. Set it only for a known weakness that no setting has
             prevented in testing, or for the loss of the only proxy's host.
         needs_rto: Unused, and kept for compatibility. Use ``extra_outage_s`` for a stall that the settings allow.
-        unseen_loop_s: How many seconds later the cluster manager might have noticed the fault, had the fault come
-            at another point in the manager's polling cycle. Outlast cannot observe where in that cycle a fault
-            lands.
+        unseen_loop_s: The seconds by which the time to detect the fault may vary. That time depends on where the
+            fault lands in the cluster manager's polling cycle, which Outlast cannot observe.
         extra_outage_s: The seconds by which the cluster's settings allow this outage to exceed an ordinary
             failover. They are added to the default downtime limit, but not to an RTO that the user specified.
         assumes: A description of what the lab does on the user's behalf in this failure, such as restarting a
@@ -85,9 +84,8 @@ class Remedy:
     Attributes:
         settings: The new values, keyed by the cluster file keys that ``--set`` accepts.
         cost: What the user gives up by making the change.
-        _erases_data: Whether the change lets the cluster erase a node's data. If the configuration review has
-            suggested corrections, those are first tried without this remedy, which is used only if that attempt
-            fails.
+        _erases_data: Whether the change lets the cluster erase a node's data. If the configuration review suggested
+            corrections, the assessment first tries those alone. It uses this remedy only if they fail.
     """
 
     settings: Mapping[str, object]

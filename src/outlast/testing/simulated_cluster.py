@@ -1,8 +1,8 @@
 """An in-memory cluster for unit tests of faults. Its hosts, processes, disks and servers are only data.
 
-A "step" is a point at which a test can interrupt the caller. Each request to the cluster has a step before it, when
-nothing has been done, and a step after it, when everything has been done. ``in_force`` returns the state that a
-fault could have left behind.
+A "step" is a point at which a test can interrupt the caller. Each request to the cluster has two steps: one just
+before the request takes effect, and one just after. ``in_force`` returns the state that a fault could have left
+behind.
 """
 
 from __future__ import annotations
@@ -78,7 +78,7 @@ class Stepped:
 
 @dataclass
 class _Running:
-    """A simulated process. If ``ending`` is set, it was asked to stop, and exits after the next process listing."""
+    """A simulated process. ``ending`` marks one that was asked to stop and exits after the next process listing."""
 
     name: str
     state: str = "S"

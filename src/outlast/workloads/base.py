@@ -1,7 +1,7 @@
 """The interface of a workload, and the operations that it generates.
 
-Worker processes import this module, so it keeps its imports small. Modules that only the runner needs are
-imported for type checking only.
+Every worker process imports this module. To keep that fast, modules that only the runner needs are imported for type
+checking only.
 """
 
 from __future__ import annotations
@@ -89,7 +89,7 @@ Call = Invocation
 
 def numbered_invocations(process: int) -> Iterator[Invocation]:
     """Yield operations forever, each with the process's next unique number as its value and only parameter."""
-    new = tuple.__new__  # this avoids the Python-level call that Invocation() makes for every op
+    new = tuple.__new__  # faster than Invocation(), which makes a Python-level call for every op
     for number in count(unique_number(process, 0)):
         yield new(Invocation, (number, [number.to_bytes(8, "big")], None, None))
 
@@ -329,8 +329,8 @@ class OwnProgram(Protocol):
 def as_workload(part: Any) -> Workload:
     """Return a workload unchanged, or wrap it in an adapter if it was written for release 0.3.
 
-    The workload interface of Outlast 0.3 assumed SQL, so the adapter is in the PostgreSQL plugin. It is found
-    through ``moved.txt``, the table of names that have moved between modules.
+    The workload interface of Outlast 0.3 assumed SQL, so the adapter is in the PostgreSQL plugin. This function finds
+    the adapter through ``moved.txt``, the table of names that have moved between modules.
     """
     if getattr(type(part), "worker", Workload.worker) is Workload.worker and hasattr(part, "statement"):
         part = moved_names(__name__)("adapted_workload")(part)

@@ -124,7 +124,8 @@ def untyped(defaults: Mapping[str, Any]) -> tuple[Parameter, ...]:
 
     This is for a workload that declares only a ``params`` mapping of default values, and no typed parameters.
 
-    The ``Parameter`` objects get no defaults, because a value in ``params`` may be outside the accepted range.
+    The ``Parameter`` objects get no defaults, because a ``Parameter`` rejects a default outside its range, and a
+    value in ``params`` may be outside it.
     """
     return tuple(Parameter(name, "int", None, "", minimum=0, maximum=_COUNT_MAX) for name in defaults)
 

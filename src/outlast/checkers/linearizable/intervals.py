@@ -1,8 +1,8 @@
 """Stores a history's operations as arrays, for the fast linearizability tests that avoid searching for an order.
 
 An object is the register, queue or other value under one key. The objects' histories are laid end to end on one
-time axis, so that a test can process all of them at once. Operations on different objects never overlap, and an
-operation that never completes ends at the end of its object's history.
+time axis, so that a test can process all of them at once. On that axis, operations on different objects never
+overlap. An operation that never completes lasts until the end of its object's history.
 """
 
 from __future__ import annotations
@@ -160,7 +160,7 @@ def intervals(model: Model, ops: Ops) -> Intervals:
     begin = ops.invoke_pos[chosen] + key * span + 1
     end = np.where(never, span - 1, ops.complete_pos[chosen] + 1) + key * span
     first = np.arange(len(keys)) * span
-    if len(keys) > 1:  # Renumber the times consecutively, so that they can be multiplied without overflow.
+    if len(keys) > 1:  # Renumber the times consecutively to keep later arithmetic from overflowing.
         marks = np.concatenate([begin, end[~never], first, first + span - 1])
         by_place = np.argsort(marks, kind="stable")
         rank = np.empty(len(marks), dtype=np.int64)
@@ -280,7 +280,7 @@ def unheard_of(
 
 
 def chains(follows: I64) -> tuple[I64, I64]:
-    """For elements that form linked lists, return the head of each element's list and its distance from that head.
+    """Return each element's list head, and its distance from that head. The elements form linked lists.
 
     The algorithm is pointer jumping. An element in a cycle has no head, and gets an element of the cycle instead.
 

@@ -41,8 +41,8 @@ if TYPE_CHECKING:
 _KNOWN: Final = -1
 """The label of an edge that does not depend on a guess.
 
-A label p ≥ 0 is the guess that the version at position p comes before the one at p + 1. A label −2 − t is the
-guess that transaction t respects real time.
+Other labels identify guesses. A label ``p >= 0`` means that the version at position ``p`` precedes the one at
+``p + 1``. A label ``-2 - t`` means that transaction ``t`` respects real time.
 """
 _NODES: Final = 300_000
 """The maximum number of graph nodes that one pass of the search for cycles may visit."""
@@ -175,7 +175,8 @@ class GuessedOrder:
         for near in (True, False):
             budget = _NODES
             for source, target, label in zip(*starts, strict=True):
-                # Once a cycle is found, limit the search for more cycles to about the cost of another round.
+                # After the first cycle, spend about as long on finding more as another round would take. A round
+                # rebuilds the graph, so the number of edges estimates its cost.
                 if budget <= 0 or (found and _NODES - budget > len(self._known.src) // 2):
                     break
                 if (label == _KNOWN and found) or label in used:
@@ -297,9 +298,9 @@ def _moved(pairs: list[tuple[int, int]]) -> Iterator[tuple[int, list[int], list[
 
     A pair (first, then) holds two positions, and requires the version at ``first`` to precede the one at ``then``.
 
-    Each result is (start of the range, its positions in their new order, cycle). The cycle is empty if the range
-    could be ordered. Otherwise the pairs contradict each other, and it lists positions such that each must come
-    before the next, and the last before the first.
+    Each result is (start of the range, its positions in their new order, cycle). ``cycle`` is empty unless the pairs
+    contradict each other. In that case, ``cycle`` lists positions that must each precede the next, and the last must
+    precede the first.
     """
     stretches: list[list[int]] = []
     for then, first in sorted((then, first) for first, then in pairs if first > then):

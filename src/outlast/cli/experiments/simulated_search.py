@@ -165,7 +165,7 @@ def _document(
     found: SimulatedSearchResult, files: Mapping[str, str], options: SearchOptions
 ) -> dict[str, Any]:
     def replay_command(name: str, seed: int) -> str:
-        # Drop the trailing "--seed N", because the replay command gives its own seed.
+        # Drop the search's trailing "--seed N". The replay command takes the scenario's seed instead.
         cluster = options.words()[:-2]
         what = [files[name], "--seed", str(seed)] if name in files else [str(seed), *cluster]
         return shlex.join(["outlast", "search", "--simulate", "--replay", *what])

@@ -65,8 +65,8 @@ def export_run(
         )
     ours = stored(source, read_as)
     place = Path(source) if ours is None else ours
-    # Porcupine's format holds gets and puts of single keys, so have the reader convert etcd requests to those, as
-    # it does for the kv model.
+    # Porcupine's format holds gets and puts of single keys. With model="kv", the reader converts etcd requests to
+    # gets and puts.
     history = read_history(
         place,
         read_as if ours is None else "outlast",

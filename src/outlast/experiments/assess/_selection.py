@@ -17,7 +17,7 @@ _last_listed: list[tuple[ClusterSpec, Sequence[FailureMode]]] = []
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailureSelection:
-    """The choice of failures for an assessment, by drill name.
+    """The failure scenarios that an assessment runs. Each is identified by the name of its drill.
 
     Attributes:
         only: The failures to run, or () for all. If any failure is left out, the verdict cannot be ``pass``.
@@ -43,9 +43,10 @@ class FailureSelection:
         return not self.only or name in self.only
 
     def check_names(self, failures: Sequence[FailureMode]) -> None:
-        """Raise ConfigError if a name in ``only`` or ``accepted`` is unknown, or ``only`` excludes an accepted failure.
+        """Raise ConfigError for an unknown name in ``only`` or ``accepted``.
 
-        If ``failures`` is empty, no name counts as unknown.
+        An accepted failure that ``only`` excludes is an error too. If ``failures`` is empty, no name counts as
+        unknown.
         """
         known = [failure.drill.name for failure in failures]
         for option, names in (("--only", self.only), ("--accept", self.accepted)):

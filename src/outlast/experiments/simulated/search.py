@@ -51,8 +51,8 @@ START_S: Final = 2.0
 POLISH_RUNS: Final = (16, 120)
 """The minimum and the maximum number of simulated runs that may be spent on minimising one failing scenario.
 
-The total budget is one run for every four random scenarios that were simulated. It is divided equally among the
-scenarios to minimise, and each share is then clamped to these bounds.
+The search allows one such run for every four random scenarios that it simulated. The scenarios to minimise get equal
+shares of those runs, within these bounds.
 """
 POLISH_BATCH_RUNS: Final = 500
 
@@ -84,7 +84,7 @@ class Suspect:
         shape: A description of each step of ``drill``: its fault, and the initial role of the node that it targets.
         seed: The random seed that reproduces ``run`` when ``drill`` is simulated.
         times: How many scenarios had this finding, with the same faults or with equivalent ones.
-        shown: How many of the simulations that ``tried`` counts reproduced the failure.
+        shown: How many of the ``tried`` other seeds reproduced the failure.
         tried: The number of other seeds with which the drill was simulated, or 0 if no time was left.
     """
 

@@ -37,7 +37,7 @@ class CrashLoop(OnProcesses, AgentFault):
     )
 
     def words(self, params: Mapping[str, JSON]) -> list[str]:
-        """Return the basic command line of the helper program: ``crash_loop``, the interval and the process to kill."""
+        """Return the helper program's first arguments: ``crash_loop``, the interval and the process to kill."""
         return ["crash_loop", str(number(params, "every_s", 0.1)), str(params["process"])]
 
     def command(self, cluster: Cluster, params: Mapping[str, JSON]) -> list[str]:

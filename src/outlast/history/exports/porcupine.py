@@ -48,7 +48,7 @@ def write_porcupine(history: History, stream: TextIO) -> tuple[str, ...]:
 def _written_events(ops: Ops) -> Iterator[tuple[int, bool, int]]:
     """Yield (operation index, is completion, process) for each event to write.
 
-    After an operation that is left open, its process gets a new number.
+    An operation with an unknown outcome gets no completion event, and its process continues under a new number.
     """
     numbers: dict[int, int] = {}
     free = count(int(ops.process.max(initial=-1)) + 1)

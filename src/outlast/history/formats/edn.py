@@ -61,8 +61,8 @@ _DISCARD: Final = object()
 class Keyword(str):
     """An EDN keyword, stored with its colon, or a symbol, stored with a leading quote.
 
-    A ``Keyword`` never equals a parsed string, because the parser keeps the double quotes around any string that
-    starts with a colon or a quote.
+    A ``Keyword`` never equals a parsed string. If a string starts with ``:`` or ``'``, the parser keeps the double
+    quotes around that string.
     """
 
     __slots__ = ()
@@ -96,7 +96,8 @@ def member_order(value: Any) -> str:
 _MARKS: Final = (":", "'", '"')
 """The first characters that identify a keyword, a symbol and a quoted string after parsing.
 
-If a string's content starts with one of these characters, the parser keeps its double quotes to avoid ambiguity.
+A string that starts with one of these characters would be ambiguous, so the parser keeps that string's enclosing
+double quotes.
 """
 
 DEPTH_MAX: Final = 100

@@ -48,7 +48,7 @@ class HostProcess:
         return self._code
 
     def forget(self) -> None:
-        """Stop waiting for the program. The agent then kills it, unless it was started with ``spawn``."""
+        """Stop waiting for the program. The agent then kills the program, unless ``spawn`` started it."""
         self._channel.close()
 
 
@@ -109,8 +109,8 @@ class Programs:
         channel = RequestClient(self.folder / INIT_SOCKET)
         clock = HostClock(self.folder)
         follows = clock.exists and program.host_time
-        # A Python module normally runs in a fork of the init process. If it must see the host's own clock, start a
-        # new interpreter instead, because a fork would not load the library that fakes the time.
+        # A Python module normally runs in a fork of the init process. A fork would not load the library that fakes
+        # the time, so a module that must see the host's own clock gets a new interpreter.
         anew = follows and program.module
         argv = [*(sys.executable, "-m", CALLED, program.name), *program.argv] if anew else program.argv
         time = clock.environment() if follows else {}

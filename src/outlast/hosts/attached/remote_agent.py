@@ -137,8 +137,8 @@ def log_sources(which: str) -> tuple[list[str], list[str]]:
         with contextlib.suppress(OSError):
             if "log" in path.lower() and Path(path).is_file():
                 flags = (link.parent.with_name("fdinfo") / link.name).read_text().split()[3]
-                # Accept a .log file that is merely open for writing: with log_truncate_on_rotation,
-                # PostgreSQL opens its log without O_APPEND after a rotation.
+                # A log is normally open with O_APPEND. With log_truncate_on_rotation, PostgreSQL omits that flag
+                # after a rotation, so also accept a .log file that is open with O_WRONLY.
                 if int(flags, 8) & (os.O_APPEND | (os.O_WRONLY if path.endswith(".log") else 0)):
                     files.add(path)
     return sorted(units - {""}), sorted(files)
@@ -246,8 +246,8 @@ def data_directory(pid: int, client_port: int | None, system_id: str) -> str:
 def knock(address: str, port: int, timeout_s: float, asks: bool) -> str:
     """Probe a TCP port and return "silent", "refused", "accepted" or "answered".
 
-    "answered" is possible only if ``asks`` is set, which sends a PostgreSQL SSLRequest and waits for a
-    response.
+    If ``asks`` is set, the probe sends a PostgreSQL SSLRequest and waits for a response. Only then can the result be
+    "answered".
     """
     reached = "silent"
     try:
@@ -380,7 +380,7 @@ def _signal(step: Step) -> None:
     for pid in pids:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.Signals[name])
-    if name == "SIGKILL":  # wait, so that an undo step does not mistake dying processes for running ones
+    if name == "SIGKILL":  # wait for the exit, or an undo step could mistake dying processes for running ones
         _await_exit(set(pids), which, WAIT_S)
     for device in (path for path in opened if path.startswith("/dev/watchdog")):
         # Disarm the watchdog with the "magic close" of the kernel's watchdog API. If the driver has nowayout
@@ -486,8 +486,8 @@ class UndoJournal:
                 continue
             about = os.fstat(handle)
             if (about.st_uid, about.st_mode, about.st_nlink) != (os.geteuid(), 0o100600, 1):
-                # Ignore an untrusted file: anyone can create a file in /tmp, and a journal holds commands to
-                # run.
+                # A journal holds commands to run, and anyone can create a file in /tmp. Trust only this user's
+                # private files.
                 os.close(handle)
                 continue
             try:

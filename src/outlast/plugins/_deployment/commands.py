@@ -84,7 +84,7 @@ def command_lines(text: str) -> Iterator[CommandLine]:
     if text.startswith("#!"):
         interpreter = text[2:].partition("\n")[0]
         yield CommandLine(1, "", interpreter)
-        # Here-documents, strings, arrays, tests and the patterns of a case are not commands.
+        # Mask text that is not a command: here-documents, strings, arrays, [[ ]], (( )) and `case` patterns.
         data = r"""(?ms)<<-?\s*['"]?(\w+).*?^\s*\1$|\\.|"(?:\\.|[^"\\])*"|'[^']*'"""
         data += r"""|\(\(.*?\)\)|\[\[.*?\]\]|(?<==)\(.*?\)|(?P<pattern>^[^()\n]*\))"""
         bare = re.sub(
@@ -96,7 +96,7 @@ def command_lines(text: str) -> Iterator[CommandLine]:
             )
         return
     for number, line in enumerate(code.split("\n"), start=1):
-        # Skip the recovery_* settings, because Pgpool-II looks for those commands in the data directory.
+        # Skip the recovery_* settings. They name scripts in the data directory, not programs on the PATH.
         if not line.lstrip().startswith("recovery_"):
             for groups in _SETTING.findall(line):
                 yield CommandLine(number, "".join(groups[:3]), "".join(groups[3:]))
@@ -119,9 +119,9 @@ def with_constants(script: str) -> str:
 def written_files(script: str) -> Iterator[str]:
     """Yield the absolute paths to which a shell script redirects output, and which it must be able to write.
 
-    Paths in /dev and /proc are left out, as are lines that handle a failure with ``||``. So are appended log
-    messages, unless the script stops on errors. Nothing is yielded if the script uses ``mkdir`` or ``install``,
-    because it may then create the directory itself.
+    Paths in /dev and /proc are left out, as are lines that handle a failure with ``||``. Lines that append a log
+    message count only if the script stops on errors. A script that uses ``mkdir`` or ``install`` yields nothing,
+    because it may create the directory itself.
     """
     stops_on_error = re.search(r"(?m)^#!.* -\w*e|^\s*set +(-\w*e|-o errexit)", script)
     for line in command_lines(with_constants(script)):

@@ -138,7 +138,7 @@ async def _make_shared(lab: Lab, stack: Stack) -> dict[str, Path]:
 
 
 async def _share(lab: Lab, host: Host, sources: dict[str, Path]) -> dict[str, str]:
-    """Bind-mount the shared directories into a host's own directory, since the host may see no other part of the lab.
+    """Bind-mount the shared directories into the host's directory, the only part of the lab that the host can see.
 
     Return the path of each bind mount on this machine, keyed by the path at which the sandbox will mount it.
     """
@@ -173,7 +173,7 @@ async def _make_host(
     if roots.is_supplied_etcd(host):
         own.supply("/etc/systemd/system/etcd.service.d/lab.conf", _IDLE_ETCD)
     links, visible = programs.supply_programs(own, builds), programs.visible_paths(builds)
-    if made.clock:  # Preload the clock library through a file, because pg_ctlcluster clears the environment.
+    if made.clock:  # pg_ctlcluster clears the environment, so LD_PRELOAD cannot load the clock library.
         own.supply("/etc/ld.so.preload", f"{clocks.library()}\n")
         links["/etc/outlast/clock"] = made.folder / clocks.FILE
         visible += [str(clocks.library()), str(made.folder / clocks.FILE)]

@@ -262,8 +262,8 @@ def supply_programs(host: StackHost, builds: HostPrograms) -> dict[str, Path]:
             links[path] = postgres.bin_dir / name
         elif name not in commands.NAMES and (found := etcd.get(name) or locate(name)):
             links[path] = _on_host(found)
-    # Give the host its own copy of each program that a keepalived check runs. With enable_script_security,
-    # keepalived ignores a check whose program is not owned by the host's root user.
+    # With enable_script_security, keepalived ignores a check unless the host's root user owns its program. Copy each
+    # such program to the host, so that this user owns it.
     for keepalived in (service for service in services_of(host) if service.program == "keepalived"):
         for script in keepalived_of(keepalived).scripts.values():
             name = Path(script.command.text.partition(" ")[0]).name

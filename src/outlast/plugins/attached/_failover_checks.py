@@ -1,6 +1,6 @@
 """The checks of ``outlast doctor --lab`` for whether an attached cluster could fail over.
 
-They report problems under the same rules as the review of what ``outlast collect`` observes on running hosts.
+They use the same rules as the review of the facts from ``outlast collect``.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ def _manager_problems(manager: str, state: Eligibility, view: ClusterView) -> It
         yield FactProblem(
             "manager-paused", view.primary, {"manager": manager, "command": "patronictl resume"}
         )
-    # The manager also knows nodes that were not attached to Outlast, and one of those may be able to take over.
+    # If the manager lists nodes that are not attached to Outlast, one of those may be able to take over.
     if state.lists_others:
         return
     standbys = {node.name for node in view.nodes} - {view.primary} - state.absent
@@ -68,7 +68,7 @@ def _manager_problems(manager: str, state: Eligibility, view: ClusterView) -> It
 
 
 def _silent_apis(state: Eligibility, hosts: NodeHosts) -> Iterator[Diagnosis]:
-    """Yield a note for each node whose watchdog was not checked because its manager's API did not respond.
+    """Yield a note for each node whose manager API did not respond. Such a node's watchdog was not checked.
 
     This is not an error, because the user may have access to only one node's API.
     """

@@ -77,8 +77,8 @@ def read_error(data: bytes) -> tuple[int, None]:
 def stable_offset_body(group: str, topic: str, partition: int) -> bytes:
     """Encode an OffsetFetch request that fails while an open transaction may still change the offset (KIP-447).
 
-    This version has tagged fields. The body therefore starts with the header's tagged fields, and each length
-    is encoded as a varint of the length plus one.
+    This request version uses Kafka's flexible encoding, in which each length is a varint of the length plus one. The
+    header also gains a list of tagged fields. The first byte of the result is that list, which is empty.
     """
     return (
         b"\0" + _compact(group) + b"\2" + _compact(topic) + b"\2" + struct.pack(">i", partition) + b"\0\1\0"

@@ -197,7 +197,8 @@ class EphemeralAgents:
             try:
                 return await self._enter(pod, running, use)
             except HostError:
-                # Add a new container only if the old one has just exited. Any other cause would affect a new one too.
+                # Add a new container only if the old one has just exited. If the old one still runs, a new one would
+                # fail in the same way.
                 current = Pod.of(await self._cluster.kubectl.get("pod", pod.name))
                 if _running(current, use) == running:
                     raise

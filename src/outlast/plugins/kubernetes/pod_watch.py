@@ -54,7 +54,7 @@ class PodWatch:
                     ValueError,
                     LookupError,
                     TypeError,
-                ) as cause:  # a proxy may send anything
+                ) as cause:  # a proxy in front of the API server may send a malformed response
                     error = (
                         cause
                         if isinstance(cause, KubectlError)

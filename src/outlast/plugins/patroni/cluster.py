@@ -91,11 +91,11 @@ class PatroniCluster(PatroniServers):
         member_key = await etcd.leased(self.lab, members, site.key(f"members/{node}"))
         leader_key = await etcd.leased(self.lab, members, site.key("leader"))
         leases = {member_key[1]} if member_key else set()
-        # After Patroni restarts, the leader key may still be attached to its previous lease.
+        # After a restart, Patroni has a new lease, but the leader key may still be attached to the old one.
         if leader_key and leader_key[0] == node:
             leases.add(leader_key[1])
-        # Check the power state after the reads: a lease that was read while the host was off cannot belong to
-        # a live process.
+        # Check the power state only after reading the leases. A host that was powered on in the meantime may have a
+        # live Patroni, whose lease must not be revoked.
         if self.lab.hosts[node].is_on:
             raise ClusterError(f"{node} is still powered on")
         for lease in leases:
@@ -171,7 +171,8 @@ class PatroniCluster(PatroniServers):
         try:
             answer = await self.rest(node, "POST", "/restart", {}, timeout_s=MOVE_TIMEOUT_S)
         except OSError as error:
-            # A Patroni that is alive answers only once the restart has finished.
+            # Patroni answers only after the restart. If the request timed out but Patroni is alive, the restart is
+            # stuck.
             is_stuck = isinstance(error, TimeoutError) and await self.manager(node) is not None
             kind = StalledError if is_stuck else ClusterError
             raise kind(f"Patroni on {node} did not respond to the restart request: {error!r}") from error
@@ -199,8 +200,8 @@ class PatroniCluster(PatroniServers):
                 if answer.field("pending_restart"):
                     continue
                 seen = answer.field("dcs_last_seen")
-                # dcs_last_seen has a resolution of one second, and Patroni applies what it has read only at
-                # the end of that HA cycle.
+                # Allow an extra second: dcs_last_seen is in whole seconds, and Patroni applies what it has read only
+                # at the end of that HA cycle.
                 if not isinstance(seen, int) or seen <= asked + 1:
                     return f"{node.name} has not applied the settings"
             return ""

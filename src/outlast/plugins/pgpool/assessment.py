@@ -22,9 +22,8 @@ LEASE_S: Final = 5
 _WITHIN_ONE_VOTE: Final = settings.HealthCheckPace(2, 2, 2, 1)
 """Health check timing that is fast enough for Pgpool-II's watchdog to act on a failed server.
 
-Each failed health check is a vote against the server, and a Pgpool-II instance quarantines a server only if it
-votes twice within 15 s. With this timing, it votes every 10 s. Source: Pgpool-II's watchdog.c,
-FAILOVER_COMMAND_FINISH_TIMEOUT.
+Each failed health check is a vote against the server. A Pgpool-II instance quarantines the server only after the
+instance has voted twice within 15 s. With this timing, an instance votes every 10 s.
 
 Source: Pgpool-II's watchdog.c, FAILOVER_COMMAND_FINISH_TIMEOUT.
 """
@@ -33,8 +32,8 @@ Source: Pgpool-II's watchdog.c, FAILOVER_COMMAND_FINISH_TIMEOUT.
 class PgpoolFailures(FailureCatalog):
     """The failure catalog for Pgpool-II, which adds failures of Pgpool-II and of its link to the primary."""
 
-    # The clients must connect through Pgpool-II. If it is missing, the drills then refuse to run, instead of
-    # testing the servers without it.
+    # Require the route through Pgpool-II. On a cluster without Pgpool-II, the drills then refuse to run instead of
+    # testing only the servers.
     own_route = "pgpool"
 
     def standby_loss_stalls(self) -> bool:
@@ -51,8 +50,8 @@ class PgpoolFailures(FailureCatalog):
     def _supports(self, name: str) -> bool:
         """Return whether the named failure mode can be tested on Pgpool-II.
 
-        Failures in which several nodes are lost in turn are not added to the list, because Outlast's simulated
-        operator, rather than Pgpool-II, would decide which node restarts as the primary.
+        Failures in which several nodes are lost in turn are not supported. Outlast's simulated operator, rather than
+        Pgpool-II, would decide which node restarts as the primary.
         """
         return name in ("disk-full", "standby-link-cut", "network-flaps") or super()._supports(name)
 
@@ -80,7 +79,7 @@ class PgpoolFailures(FailureCatalog):
         """Yield a power-off of the Pgpool-II instance that holds the virtual IP, if the watchdog is in use."""
         if settings.uses_watchdog(self.spec):
             heartbeats = {**settings.HEARTBEATS[self.spec.profile], **settings.own_parameters(self.spec)}
-            moved_s = int(heartbeats["wd_heartbeat_deadtime"]) + 20  # an election follows the detection
+            moved_s = int(heartbeats["wd_heartbeat_deadtime"]) + 20  # 20 s for the election
             yield self.survived(
                 "watchdog-leader-power-off",
                 "The Pgpool-II instance that holds the virtual IP loses power",
@@ -126,8 +125,8 @@ class PgpoolRemedies(RemedyCatalog):
     def sync_on(self) -> Remedy:
         """Return the remedy that enables strict synchronous replication.
 
-        The non-strict mode is not offered, because only Outlast's own scripts can suspend synchronous replication
-        when a standby is lost.
+        The non-strict mode suspends synchronous replication when a standby is lost. It is not offered, because it
+        relies on Outlast's own scripts, which the user's cluster lacks.
         """
         cost = f"Each commit waits for a round trip to a standby. {self._blocked_writes()}"
         return Remedy({"sync": "strict"}, cost)
@@ -163,9 +162,9 @@ class PgpoolRemedies(RemedyCatalog):
         If the watchdog never reached a consensus, the only remedy is faster health checks. Otherwise, up to two
         remedies come before the standard ones.
 
-        The first is a lease: an agent stops a primary that has lost contact with Pgpool-II. That keeps the
-        remaining standby able to follow the new primary. The second disables Pgpool-II's replication check, which
-        can stall a failover.
+        The first is a lease: an agent stops a primary that has lost contact with Pgpool-II. The remaining standby
+        then cannot get ahead of the new primary, so it can follow that primary. The second disables Pgpool-II's
+        replication check, which can stall a failover.
         """
         if self.is_caused_by("consensus-never-reached"):
             yield self._health_check(

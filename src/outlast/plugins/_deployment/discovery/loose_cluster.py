@@ -43,7 +43,7 @@ class LooseCluster:
 
         Also add its fragments, which are the other files in a directory that Patroni merges into one configuration.
 
-        Several symlinks to one fragment are all kept, because each node needs its own link.
+        A fragment may be added under several paths, because each node needs its own symlink to it.
         """
         files = self.unreadable if file.problem else self.files
         is_part = bool(file.fragments) or file.kind == PATRONI_FRAGMENT
@@ -124,8 +124,8 @@ class LooseCluster:
         depth = self.closeness(file)
         if not are_usual_directories(file.parts[depth:-1], self._words):
             return False
-        # Ignore environment names on the way down to a member, because a file above prod/ and staging/ may serve
-        # both.
+        # Also check the directories between the file and a member. Skip environment names there, because a file above
+        # prod/ and staging/ may serve both.
         ways = (member.directory[depth:] for member in self.members)
         return any(
             are_usual_directories([name for name in way if not environments_in([name])], self._words)

@@ -37,8 +37,8 @@ def problems_of(hosts: Sequence[ObservedHost]) -> list[FactProblem]:
 def _services(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
     """Yield the problems with a host's services and processes.
 
-    Debian enables every service that it installs, so a stopped service is treated as unused unless the
-    cluster needs it.
+    An enabled service is not necessarily in use, because Debian enables every service that it installs. A stopped
+    service therefore counts as unused unless the cluster needs it.
     """
     manager = next((name for name in MANAGERS if any(node.runs(name) for node in hosts)), "")
     if not manager and host.server and "repmgr" in host.server.settings.get("shared_preload_libraries", ""):
@@ -208,8 +208,8 @@ def _primary(host: ObservedHost, server: ServerFact) -> Iterator[FactProblem]:
             )
     limit = host.manager.maximum_lag_bytes if host.manager else None
     lag = min((standby.flush_lag_bytes for standby in server.standbys), default=0)
-    # Allow for 10 s of WAL: Patroni compares a standby with the position that the leader published up to one
-    # loop earlier.
+    # Patroni measures the lag from the position that the leader last published. That position can be one loop old
+    # (10 s by default), so allow for 10 s of WAL.
     if limit is not None and lag > limit + 10 * server.wal_bytes_per_s:
         yield FactProblem("standbys-too-far-behind", host.name, {"kilobytes": lag >> 10})
 

@@ -51,7 +51,7 @@ class PeerLogin:
 
 @dataclass(slots=True)
 class ManagerAnswer:
-    """The data from a cluster manager that is needed to inspect the host further, but is not saved with the results.
+    """Data that a cluster manager reported. Later checks of the host need it, but the saved results omit it.
 
     Attributes:
         dynamic: Patroni's dynamic configuration, from the DCS.

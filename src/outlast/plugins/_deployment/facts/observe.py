@@ -76,7 +76,7 @@ async def survey_hosts(accesses: Sequence[MachineAccess]) -> list[LiveHost]:
 
 
 def _qualified_name(host: LiveHost) -> str:
-    """Return a host's fully qualified name, from its own host name or else from the user's argument, or ""."""
+    """Return a host's fully qualified name, or "". The host's own name is tried first, then the user's argument."""
     names = [host.node_name]
     if isinstance(host.access.via, str):
         names.append(host.access.via.removeprefix("ssh://").rpartition("@")[2].partition(":")[0])

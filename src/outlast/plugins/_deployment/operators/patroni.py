@@ -40,8 +40,8 @@ class PatroniOperatedCluster(OperatedCluster):
     def synchronous(self) -> SynchronousCommits:
         """The synchronous replication settings.
 
-        At most one standby is reported as required, whatever ``synchronous_node_count`` says. Patroni lowers that
-        count to the number of available standbys, although in strict mode never below one.
+        The result requires at most one standby, even if ``synchronous_node_count`` is higher, because Patroni lowers
+        that count when standbys are lost. In strict mode, Patroni never lowers it below one.
         """
         mode = self.dynamic("synchronous_mode")
         if not parse_bool(mode.value) and mode.word != "quorum":
@@ -64,6 +64,6 @@ class PatroniOperatedCluster(OperatedCluster):
         ttl_s, loop_wait_s = timing["ttl"], timing["loop_wait"]
         parts = f"up to {ttl_s} s until the leader key expires, and {loop_wait_s} s until a standby notices"
         setting = StatedNumber(self.values.at(*self.TIMING["ttl"]), ttl_s)
-        # Patroni before 3.2 uses loop_wait as configured, without lowering it.
+        # Newer Patroni may lower loop_wait, but versions before 3.2 do not. Use the larger value to cover both.
         shortest_s = ttl_s - max(loop_wait_s, self.asked_timing["loop_wait"])
         return FailoverWait(setting, shortest_s, ttl_s + loop_wait_s, parts)

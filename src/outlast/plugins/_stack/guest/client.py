@@ -13,7 +13,7 @@ CONTROL = "run/outlast/control"
 
 
 def main() -> int:
-    """Send the command to the host's init process, and return its exit status.
+    """Send the command to the host's init process, and return the command's exit status.
 
     To run a command from outside the sandbox, Outlast calls a copy of this script that is named ``enter``. That
     copy is next to the host's root directory.

@@ -80,7 +80,7 @@ def list_hosts(members: Sequence[SurveyedContainer], top: Path) -> None:
 
 
 async def write_live_settings(control: ProjectControl, primary: SurveyedContainer, top: Path) -> None:
-    """Save Patroni's dynamic configuration below `top`, unless it equals ``bootstrap.dcs`` in the files."""
+    """Save Patroni's live configuration in `top`, if it differs from ``bootstrap.dcs`` in the copied files."""
     saved = f"{escape(primary.programs['postgres'].directory)}/patroni.dynamic.json"
     for text in (await control.read(primary.name, saved)).values():
         stated = Deployment(with_units(read_directory(str(top)))).patroni.dynamic.document
@@ -109,7 +109,7 @@ async def write_versions(control: ProjectControl, members: Sequence[SurveyedCont
 
 
 def _command_length(process: ContainerProcess, program: str) -> int:
-    """Return how many words of a command line name the program, including any Python interpreter and its options."""
+    """Return the number of arguments up to and including the program. A Python interpreter may precede it."""
     if not PurePosixPath(process.argv[0]).name.startswith("python"):
         return 1
     return next((at for at, word in enumerate(process.argv) if at and program in word), 0) + 1

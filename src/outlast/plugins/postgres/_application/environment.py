@@ -86,7 +86,7 @@ def check_runnable(workload: str, settings: ProgramSettings) -> None:
             )
     for index, request in enumerate(settings.http):
         if set(request.variables).difference(_PROVIDED, os.environ, settings.env, [NUMBER_VARIABLE]):
-            raise ConfigError(  # omits the name, which may be the end of a password
+            raise ConfigError(  # omit NAME: it may be part of a password that contains a $
                 "a $NAME in its headers or its body is not a variable that is set",
                 key=f"workload.{workload}.http[{index}]",
                 hint="export the variable, or write $$ for a dollar sign",
@@ -108,9 +108,8 @@ def program_environment(config: WorkerConfig, settings: ProgramSettings, *, is_l
 def _without_help(variables: Mapping[str, str]) -> dict[str, str]:
     """Return the variables without the settings that make a driver look for the primary.
 
-    If there are several hosts, the URLs keep those settings, because a host list is useless without them. PGHOST
-    would be useless without PGTARGETSESSIONATTRS for the same reason, so its list is replaced with
-    ``OUTLAST_HOST``, which in a lab is a name for the primary.
+    A list of several hosts is useless without those settings. In that case the URLs keep the settings, and PGHOST
+    gets the single host ``OUTLAST_HOST`` instead of the list. In a lab, that name resolves to the primary.
     """
     kept = {name: value for name, value in variables.items() if name != "PGTARGETSESSIONATTRS"}
     if "," in kept["PGHOST"]:
@@ -153,7 +152,7 @@ def connection_variables(config: WorkerConfig, *, is_lab: bool) -> dict[str, str
     given = {key: str(value) for key, value in conninfo_to_dict(config.dsn).items()}
     hosts, ports = given.get("host", ""), given.get("port", "5432").split(",")
     places = variables["DATABASE_URL"].partition("@")[2].partition("/")[0]
-    # Collapse to one port: URL parsers accept commas in the host, but only one port.
+    # URL parsers accept commas in the host, but only one port. If all hosts use 5432, write the port once.
     if set(ports) == {"5432"}:
         variables["DATABASE_URL"] = variables["DATABASE_URL"].replace(places, f"{hosts}:5432", 1)
     names = {"user": "user", "connect_timeout": "connectTimeout", "options": "options"}

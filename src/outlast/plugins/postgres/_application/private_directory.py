@@ -61,7 +61,7 @@ def _mount_overlay(folder: Path, store: Path) -> None:
     with _handle(folder) as lower, _handle(store) as own:
         options = f"lowerdir={lower},upperdir={own}/upper,workdir={own}/work,userxattr"
         syscalls.mount("overlay", str(folder), "overlay", 0, options)
-        # OverlayFS creates this directory with mode 0, so only root could remove the lab.
+        # OverlayFS creates this directory with mode 0. Without this chmod, only root could remove the lab.
         Path(own, "work/work").chmod(0o700)
 
 

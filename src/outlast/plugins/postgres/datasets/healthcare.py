@@ -184,7 +184,7 @@ class HealthcareDataset:
     def generated(self, rows: int, seed: int) -> Iterator[RowBatch]:
         """Yield generated rows for all eight tables."""
         from outlast.plugins.postgres.datasets.healthcare_rows import (
-            made,  # Imported late: it needs numpy, which most labs do not.
+            made,  # Imported late, because it loads numpy and most labs do not need it.
         )
 
         yield from made(rows, seed)

@@ -105,7 +105,7 @@ class MinorUpgrade(Upgrade):
     )
 
     def refusal(self, spec: ClusterSpec) -> str | None:
-        """Return a reason to refuse unless ``bin`` selects an old build of PostgreSQL or Patroni.
+        """Return None if ``bin`` selects an old build of PostgreSQL or Patroni, or else the reason to refuse.
 
         Raises UnavailableError if this machine has no installation of the same PostgreSQL major version to upgrade
         to.

@@ -316,7 +316,8 @@ def _name(sighting: ServerSighting, facts: Survey) -> str:
     """Return a server's name: the caller's name for it, or else a standby's application_name, or else ``host:port``."""
     if sighting.name:
         return sighting.name
-    # A user without pg_monitor sees cluster_name instead, which several servers may share.
+    # Without pg_monitor, calls_itself holds cluster_name instead of application_name. Several servers may share a
+    # cluster_name, so it cannot identify a server.
     own = facts.calls_itself if facts.view.in_recovery and facts.sees_all else None
     return own or sighting.place
 
@@ -396,9 +397,9 @@ def _of_settings(facts: Survey) -> list[str]:
 async def _follow(seen: Sequence[ServerSighting], hosts: Sequence[Mapping[str, str]]) -> list[ServerSighting]:
     """Query the upstream servers and standbys that the known servers report.
 
-    Nothing is queried if all known hosts are local. Such a cluster is presumably behind forwarded ports, so the
-    addresses that it reports may belong to other machines on this network. A password is never sent in clear
-    text to a discovered address, and a response from a different cluster is ignored.
+    Nothing is queried if all known hosts are local. Such a cluster is presumably on another network, behind forwarded
+    ports. On this network, the addresses that it reports may belong to unrelated machines. A password is never sent
+    in clear text to a discovered address, and a response from a different cluster is ignored.
     """
     if all(is_local(host["host"]) for host in hosts):
         return []

@@ -1,6 +1,6 @@
 """Checks the user's pg_hba.conf rules: whether PostgreSQL can load them, and whether they lock out the lab's roles.
 
-PostgreSQL only parses the file in a running server, so the checks are done here.
+Outlast checks the rules itself, because PostgreSQL can check them only in a running server.
 """
 
 from __future__ import annotations

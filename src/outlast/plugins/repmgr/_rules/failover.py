@@ -54,7 +54,7 @@ def _member_count(deployment: Deployment) -> int:
 
 
 def _reconnection_s(node: RepmgrNode) -> int:
-    """Return the minimum time for which a standby tries to reconnect to its primary before it starts a failover.
+    """Return the minimum time that a standby spends reconnecting to its primary before it starts a failover.
 
     There is no pause after the last attempt, hence the subtraction.
     """
@@ -62,7 +62,7 @@ def _reconnection_s(node: RepmgrNode) -> int:
 
 
 def _spare_child(deployment: Deployment, node: RepmgrNode) -> str:
-    """Return text to append to the advice to set ``child_nodes_disconnect_command``, or "".
+    """Return an addition to the advice about ``child_nodes_disconnect_command``, or "".
 
     It names the settings that keep that command from stopping the primary when only one standby is lost.
     """
@@ -96,7 +96,7 @@ def _another_promotes(deployment: Deployment) -> bool:
 
 
 def _another_may_promote(deployment: Deployment) -> bool:
-    """Return whether an unreadable keepalived script or an unsupported cluster manager might perform the failover."""
+    """Return whether the failover might be done by an unreadable keepalived script or an unsupported manager."""
     if any(call.script is None for call in _notify_scripts(deployment)):
         return True
     return any(_OTHER_MANAGERS.search(path) for host in deployment.stack.hosts for path in host.files)
@@ -124,7 +124,7 @@ def _barred(deployment: Deployment) -> Iterator[Problem]:
 
 @NO_CANDIDATE
 def check_candidates(deployment: Deployment) -> Iterator[Problem]:
-    """If no failover is possible because fewer than two nodes can be primary, report the nodes that cannot be."""
+    """Report the nodes that cannot be promoted, if the remaining nodes are too few for a failover."""
     if _candidate_count(deployment) < 2:
         yield from _barred(deployment)
 
@@ -317,8 +317,8 @@ def check_location(deployment: Deployment) -> Iterator[Problem]:
 def check_fencing(deployment: Deployment) -> Iterator[Problem]:
     """Report a node without a ``child_nodes_disconnect_command``, which fences an isolated primary.
 
-    Clusters with fewer than three members are exempt, because there the loss of the standby would stop the
-    primary.
+    Clusters with fewer than three members are exempt. With only one standby, the command would stop the primary
+    whenever that standby is lost.
     """
     if _member_count(deployment) < 3:
         return
@@ -328,7 +328,7 @@ def check_fencing(deployment: Deployment) -> Iterator[Problem]:
             continue
         # An isolated primary must be stopped before the first standby gives up reconnecting and starts a failover.
         # Stopping it takes three delays in a row: wal_sender_timeout, the check interval and the disconnect timeout.
-        # So allow each about a quarter of the shortest time for which a standby tries to reconnect.
+        # Give each delay about a quarter of the shortest reconnection time, so that the three fit with a margin.
         wait_s = max(1, min(map(_reconnection_s, nodes)) // 4)
         times = {"wait_s": wait_s, "check_s": min(5, wait_s), "sender_s": max(3, wait_s)}
         yield Problem(

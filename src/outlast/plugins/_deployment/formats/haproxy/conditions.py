@@ -16,7 +16,7 @@ from outlast.plugins._deployment.releases import is_older
 
 _TOKEN: Final = re.compile(r"\|\||&&|[!()]|\w+\([^()]*\)|[^\s!()&|]+")
 _TOKENS_MAX: Final = 100
-"""The most tokens that a condition may have to be parsed, which limits recursion.
+"""The maximum number of tokens in a condition. It limits the parser's recursion.
 
 A longer condition is treated as a single predicate whose value is unknown.
 """

@@ -54,7 +54,7 @@ class PgoutputDecoder:
         if body[:1] == b"B":
             self._open = []
         elif body[:1] == b"I" and self._open is not None:
-            (length,) = struct.unpack_from(">I", body, 9)  # Skip the relation, 'N', the column count and 't'.
+            (length,) = struct.unpack_from(">I", body, 9)  # Skip the header, up to the first value's length.
             self._open.append(int(body[13 : 13 + length]))
         elif body[:1] == b"C":
             (end_lsn,) = struct.unpack_from(">Q", body, 10)  # Skip the flags and the commit LSN.
