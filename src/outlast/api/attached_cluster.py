@@ -63,7 +63,7 @@ class AttachedHandle(OwnCluster):
         async with AsyncExitStack() as stack:
             cluster: AttachedCluster
             if self._attached is None:
-                # Attach under a separate name, so that an existing lab of the same cluster keeps its permissions.
+                # Attach under a unique name. Reusing the name of an existing lab would change that lab's permissions.
                 found = await discover([self._source], None)
                 cluster = await stack.enter_async_context(attached_briefly(found, self._allow))
             else:

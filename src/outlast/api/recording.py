@@ -59,7 +59,7 @@ class Recorded:
     document: Mapping[str, JSON]
     checks: tuple[CheckResult, ...]
     fast_forward: bool = False
-    """Whether Outlast skipped the time that the cluster takes to detect a failure.
+    """Whether Outlast made the cluster react to a failure without waiting for its detection timeout.
 
     If so, ``outage_s`` and ``availability`` are unrealistically good.
     """

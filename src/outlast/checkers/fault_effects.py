@@ -70,8 +70,8 @@ class FaultEffects:
 def unless_unhealed(finding: Finding, history: History) -> Finding:
     """Change a ``fail`` verdict to ``invalid`` if the cause may be a fault that Outlast could not heal.
 
-    An unhealed fault keeps nodes down and clients waiting. It does not explain data loss, split brain, replicas
-    that differ, or anything that was over before Outlast tried to heal the fault.
+    An unhealed fault can explain why nodes stay down or why clients wait. It cannot explain data loss, split brain,
+    replicas that differ, or a problem that ended before Outlast tried to heal the fault.
     """
     unhealed = [fault for fault in history.faults if _heal_failed(fault)]
     if not unhealed or finding.verdict is not Verdict.FAIL:
@@ -100,7 +100,7 @@ def _given_up_ns(fault: FaultRecord) -> int:
 
 
 def _shortened(faults: Sequence[FaultRecord]) -> str:
-    """Return a clause for the summary about faults that ended early, through the cluster's recovery or another step."""
+    """Return the summary's clause about the faults that a recovery or another step ended early."""
     short = [fault for fault in faults if fault.ending in (Ending.RECOVERED, Ending.INTERRUPTED)]
     if len(short) == 1:
         return f"; {short[0].fault} {_how_it_ended(short[0])}"

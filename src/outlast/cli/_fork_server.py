@@ -22,7 +22,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Final, NoReturn
 
-# Set this before numpy is imported, because a process that has started threads cannot fork safely.
+# Importing numpy starts OpenBLAS's threads unless this is set first. A process with threads cannot fork safely.
 os.environ["OPENBLAS_NUM_THREADS"] = "1"
 
 from outlast import timeout_scaling

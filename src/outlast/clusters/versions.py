@@ -1,4 +1,4 @@
-"""Finds the versions of the programs that a cluster runs. A report needs them to be reproducible."""
+"""Finds the versions of the programs that a cluster runs. A reader needs these versions to reproduce a run."""
 
 from __future__ import annotations
 

@@ -12,9 +12,9 @@ from outlast.history.history import JSON
 CLUSTER_LOGS: Final = "logs"
 """The key under which a run's ``notes`` (its free-form metadata) store the log lines and events."""
 LOG_RULES: Final = "log_rules"
-"""The key in a run's ``notes`` for the name of the system whose patterns are used to interpret the log lines.
+"""The key in a run's ``notes`` that names the system whose patterns interpret the log lines.
 
-It is needed only if that system differs from the system that the run is recorded under.
+Without this key, the patterns of the run's own system apply.
 """
 
 

@@ -90,8 +90,8 @@ def limit_text(check: CheckResult) -> str:
     if declared is not None and declared.kind is not LimitKind.FACT:
         text = declared.describe(round(limit, 6 if declared.kind is LimitKind.SHARE else 3))
     elif check.margin and isinstance(value, int | float):
-        # The check's definition does not declare whether the limit is a maximum or a minimum, so infer that
-        # from the sign of the margin.
+        # The check's definition does not say whether the limit is a maximum or a minimum. A positive margin means
+        # that the limit is met, so a value below the limit with a positive margin implies a maximum.
         text = f"{'at most' if (check.margin > 0) == (value < limit) else 'at least'} {round(limit, 4):,.10g}"
     else:
         return ""

@@ -97,7 +97,8 @@ class ClusterSubject(Subject):
     def is_stored_if_interrupted(self) -> bool:
         """Return whether to store an interrupted run.
 
-        The run is stored if the cluster's logs are collected from other machines, which may not keep them.
+        The run is stored if Outlast collects the cluster's logs from other machines. Those machines may delete the
+        logs later.
         """
         return isinstance(self.cluster, CollectsLogs)
 

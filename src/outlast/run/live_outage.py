@@ -28,8 +28,8 @@ from outlast.run.load import is_probe_name
 _PROGRAM_PAUSE_NS = 3 * OPEN_NS_MIN
 """The shortest gap between the commits of a user's program that ``_Meter.advance`` treats as a possible outage.
 
-After such a gap, it also searches the later commits for gaps. The value is higher than for other workloads, because
-a program's commits are observed only a few times a second.
+After such a gap, ``advance`` also searches the later commits for gaps. Outlast observes a program's commits only a
+few times a second, so short gaps are normal. The threshold is therefore higher than for other workloads.
 """
 
 
@@ -40,8 +40,8 @@ class _Meter:
     Attributes:
         waiting_ns: When the current gap began, or 0 if no client is waiting.
         gaps: Finished gaps as (start, end), in time order. Each gap is longer than all later gaps. A gap is
-            dropped once a later gap is at least as long, because it can then never be the longest, whatever
-            time the measurement starts from.
+            dropped once a later gap is at least as long. Any measurement that includes the earlier gap also includes
+            the later one, so the maximum is unchanged.
     """
 
     outage: Outage
@@ -62,8 +62,8 @@ class _Meter:
             while self.last_ack_ns < newest_ns:
                 start_ns, end_ns = self._longest(history, newest_ns)
                 self._keep(start_ns, end_ns)
-                # After a long gap, search the remaining acknowledgements too. The long gap may turn out to
-                # precede the first fault, and must not hide later gaps.
+                # After a long gap, search the remaining acknowledgements too. If the long gap precedes the first
+                # fault, it does not count, and a shorter gap after it may be the longest outage.
                 long_ns = _PROGRAM_PAUSE_NS if self.outage.always_asking else OPEN_NS_MIN
                 self.last_ack_ns = end_ns if end_ns - start_ns >= long_ns else newest_ns
         # Remember when the gap began. Only a buffer of the newest operations is read, and during a long outage the
@@ -115,7 +115,8 @@ class OutageMeter:
                 self._advance(number, part, None, clients, now_ns)
             elif isinstance(part, OnRequests) and isinstance(part.checker, Outage):
                 self._advance(number, part.checker, part.requests, clients, now_ns)
-            elif part is not None:  # a checker that measures each of the workload's clients separately
+            elif part is not None:
+                # This checker measures each client separately, so each client gets its own meter.
                 each = Outage(REQUESTS, always_asking=True)
                 for path in clients:
                     self._advance(path, each, Requests(access=Access.WRITES), [path], now_ns)
@@ -141,8 +142,8 @@ class OutageMeter:
         meter = self._meters.setdefault(key, _Meter(outage, requests, self._start_ns))
         meter.requests = requests
         ops = read_recent(workers, meter.last_ack_ns)
-        # In a finished history, NEVER means that the operation's client is gone. Here the client is still
-        # waiting, so the operation gets a completion time in the far future.
+        # The outage calculation takes a completion time of NEVER to mean that the client is gone. During a run, the
+        # client is still waiting, so replace NEVER with a time in the far future.
         is_open = ops.complete_ns == NEVER
         meter.advance(replace(ops, complete_ns=np.where(is_open, NEVER - 1, ops.complete_ns)), now_ns)
 

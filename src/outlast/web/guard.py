@@ -58,7 +58,7 @@ class Guard:
 
     @property
     def cookie(self) -> str:
-        """The cookie's name; cookies are shared by all ports of an address, so the port is part of it."""
+        """The cookie's name. The name includes the port, because browsers share cookies among all ports of a host."""
         return f"outlast-{self.port}"
 
     def admits(self, token: str) -> bool:

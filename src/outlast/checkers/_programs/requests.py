@@ -29,7 +29,7 @@ def record_of(history: History, workload: str) -> ProgramRecord:
 class OnProgram:
     """Runs a checker on the operations that a user's program reported or, if there are none, on its commits.
 
-    The checker must have been created for the workload name ``REQUESTS``, as ``OnRequests`` requires.
+    The checker sees the selected operations under the workload name ``REQUESTS``, so create it for that name.
     """
 
     checker: Checker

@@ -32,8 +32,8 @@ class LinePattern:
             ``latest`` is for lines that log a change of state: only the last one before the period's end counts,
             even if it precedes the workload.
         lasting: Whether the line must repeat, or the fault must last, for at least a quarter of the period.
-        timer: Whether clients are assumed to wait for as long as the line repeats, or the fault lasts. If that time
-            is longer than the result of the rule's ``timer`` formula, it is used instead.
+        timer: Whether to assume that clients wait for as long as the line repeats or the fault lasts. That duration
+            replaces the result of the rule's ``timer`` formula if the duration is longer.
     """
 
     __pydantic_config__: ClassVar = {"extra": "forbid"}

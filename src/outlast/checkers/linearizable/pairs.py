@@ -26,7 +26,7 @@ _CONFIGURATION_BYTES: Final = 600
 _Done = tuple[int, int]
 """Records which operations in a list have been linearized, as (low, mask).
 
-All operations below index ``low`` have been. So has the operation at ``low + i``, if bit i of ``mask`` is set.
+Operation ``n`` is linearized if ``n < low``, or if bit ``n - low`` of ``mask`` is set.
 """
 
 
@@ -111,8 +111,8 @@ class _Pairs:
         with_crashed = []
         for place, span in dequeues:
             value = span.call.value
-            # Of two dequeues that return the same value, the one that completes later is worth trying only if it
-            # began earlier, because that may allow an "empty" result.
+            # Two dequeues may return the same value. Try the one that completes later only if it began earlier.
+            # Its earlier start may allow another dequeue to return "empty".
             if begun.get(value, OPEN) <= max(span.begin, time, enqueue_due) and value in begun:
                 continue
             begun[value] = span.begin

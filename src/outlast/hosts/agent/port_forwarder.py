@@ -44,9 +44,8 @@ class Gate:
 
     def serve(self) -> NoReturn:
         """Serve until killed."""
-        # asyncio detects a fork by a change of pid, but parent and child can both be process 1 of their pid
-        # namespaces. asyncio would then treat the parent's event loop as running in this process, so clear
-        # it.
+        # Forget the parent's event loop. asyncio normally detects a fork by a change of pid, but here the parent
+        # and the child can both be process 1, each in its own pid namespace.
         asyncio._set_running_loop(None)
         asyncio.run(self._main())
         raise AssertionError("the port forwarder's event loop exited")

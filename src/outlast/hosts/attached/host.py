@@ -1,4 +1,4 @@
-"""Represents a machine of an attached cluster. It lacks the agent process through which Outlast controls lab hosts."""
+"""A machine of an attached cluster. Unlike a lab host, the machine does not run Outlast's agent process."""
 
 from __future__ import annotations
 

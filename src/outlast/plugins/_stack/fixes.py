@@ -70,7 +70,7 @@ def _file_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Co
         _change(change.file, both.content(change.file) or b"", change.steps) if change.diff else change
         for change in changes
     ]
-    # The corrections' steps come last. They may include a reload, which must not activate a watchdog prematurely.
+    # The corrections' steps come last, because their reload could activate a watchdog before the other steps have run.
     steps = tuple(dict.fromkeys(step for change in corrections for step in change.steps))
     unique = [
         *edited,
@@ -101,7 +101,7 @@ def _with_drop_ins(
 
 
 def _with_upgrade(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
-    """Return the changes for a fix that includes an upgrade, with the upgrade last, or () if they cannot be made."""
+    """Return a fix's other changes followed by its upgrade, or () if either part cannot be made."""
     others = {key: value for key, value in settings.items() if key != UPGRADE_KEY}
     changes = _file_changes(spec, others) if others else ()
     listing = stack_of(spec).versions_file
@@ -121,7 +121,7 @@ def _dynamic_steps(spec: ClusterSpec, corrected: ClusterSpec) -> list[str]:
 
 def _corrections(spec: ClusterSpec, rules: Sequence[str]) -> list[ConfigChange]:
     """Return the changes that correct all of the review's errors, and the warnings of the given `rules`."""
-    # Imported here, because drills do not need it.
+    # Imported here, because drills do not need the review module.
     from outlast.plugins._stack.review import corrected_files, review_files
 
     files, changes = facts_of(spec)["files"], []

@@ -30,8 +30,8 @@ def note_haproxy_gaps(stack: Stack, haproxy: HaproxyConfig, is_absent: Callable[
                 stack.differ(at.file, "HAProxy asks a DNS server", "the lab has none", line=at.line)
             for host in (server.host, server.option("addr")):
                 if _is_literal(host) and is_absent(host):
-                    # A missing host of another cluster matters only if it is a name: HAProxy does not start if a name
-                    # does not resolve.
+                    # HAProxy does not start if a host name does not resolve. A missing host name therefore matters
+                    # even if it belongs to another cluster. A missing IP address of another cluster does not matter.
                     matters = not is_foreign or not is_address(host)
                     lab = "nothing answers there in the lab"
                     stack.differ(
@@ -60,7 +60,7 @@ def _has_name_server(haproxy: HaproxyConfig) -> bool:
 
 def fit_connections(stack: Stack, host: StackHost, sections: list[Section]) -> None:
     """Lower the global maxconn in the lab's copy of haproxy.cfg, if this machine's open-file limit is too low."""
-    # HAProxy needs two descriptors for each connection, and some for listeners and checks.
+    # HAProxy needs two file descriptors for each connection. Reserve another 1000 for listeners and checks.
     most = max(100, min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], 1 << 20) // 2 - 500)
     paths = {file.origin: path for path, file in host.files.items()}
     for line in (line for section in sections if section.kind == "global" for line in section.all("maxconn")):

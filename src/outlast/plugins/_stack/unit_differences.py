@@ -48,7 +48,7 @@ Most of them matter only if the service's files use a command or a path that the
 maps a pattern of directives to a pattern of such uses.
 """
 _BLOCKED: Final = {
-    # For a user other than root, most of these directives imply NoNewPrivileges.
+    # For a user other than root, most of these directives imply NoNewPrivileges, which breaks commands such as sudo.
     r"(?!PrivateTmp|Protect(System|Home)|Device).*": r"\b(sudo|su|doas|runuser|ping|arping|sysctl|modprobe)\s",
     r"PrivateTmp": r"/tmp\b",
     r"ProtectHome": r"/(home|root)\b|\b(ssh|scp|rsync)\s",
@@ -59,7 +59,7 @@ _NEEDLESS_CAPABILITIES: Final = {"CAP_NET_BIND_SERVICE", "CAP_IPC_LOCK", "CAP_SY
 
 
 def note_units(stack: Stack) -> None:
-    """Record for the report the systemd units that the lab supplies or lacks, and the directives that it ignores."""
+    """Record which systemd units the lab supplies or lacks, and which directives the lab ignores."""
     live = stack.live_settings.text if stack.live_settings else ""
     for host in stack.hosts:
         _note_absent_services(stack, host)
@@ -80,9 +80,9 @@ def _note_absent_services(stack: Stack, host: StackHost) -> None:
     for service in services:
         unit = service.unit
         if reason := skip_reason(service):
-            # If Patroni, PostgreSQL or the DCS does not start on this host, the lab tests a different cluster from
-            # the user's. Mark that as able to change the results ("decisive"), because the cause may just be a file
-            # that is missing from the copied configuration.
+            # Without Patroni, PostgreSQL or the DCS on this host, the lab may test a different cluster from the
+            # user's: the unit may be skipped only because a file was not copied. Such a difference is "decisive",
+            # which means that it can change the results.
             is_lost = service.program in {"patroni", "postgres", *STORES} - started
             stack.differ(host.name, reason, f"{unit.name}.service does not start", decisive=is_lost)
         for name in (

@@ -40,7 +40,7 @@ def read_etcd_robustness(path: Path, model: str | None = None) -> Ops:
 
     Args:
         model: The model that will check the operations. With ``kv``, each request becomes a get or a put on one
-            key, and a request that cannot be converted is an error. Otherwise, the requests are kept whole, and the
+            key, and a request that cannot be converted is an error. Otherwise, no request is converted, and the
             ``etcd`` model treats the entire store as a single object.
 
     Raises:

@@ -92,8 +92,8 @@ class PodApiSecrets:
 def _client_certificate(variables: Variables) -> tuple[tuple[str, ...], str]:
     """Return the paths, in the pod, of a client certificate and its key, and the key's password.
 
-    patronictl's certificate is preferred. Otherwise, the API server's own certificate is used, but only if the API
-    verifies clients, so that its private key is not read needlessly.
+    patronictl's certificate is preferred. The fallback is the server certificate of Patroni's REST API. To avoid
+    reading the server's private key needlessly, the fallback is used only if the API verifies clients.
     """
     if certificate := variables.text("PATRONI_CTL_CERTFILE"):
         return (certificate, variables.text("PATRONI_CTL_KEYFILE")), variables.text(

@@ -78,8 +78,8 @@ class PolicyCut(Fault):
                 self._state.problem = await self._probe()
             except (UnavailableError, HostError) as error:
                 if isinstance(error, KubectlError) and error.failure in _NO_ACCESS:
-                    # A suite skips unavailable faults. Raise HostError, so that an API server outage cannot make a
-                    # suite pass.
+                    # Do not report the fault as unavailable. A suite would skip the fault, and could then pass only
+                    # because the Kubernetes API server is down.
                     raise HostError(error.message, hint=error.hint) from error
                 self._state.problem = error.message
         if self._state.problem:
@@ -136,7 +136,7 @@ class PolicyCut(Fault):
         return UnavailableError(f"{self._refusal}. A NetworkPolicy cannot be used instead: {problem}")
 
     def _own_label(self, target: str, pods: Mapping[str, Pod]) -> str:
-        """Return the key of a label whose value on every pod is that pod's name.
+        """Return the key of a label in which every pod carries its own name.
 
         Such a label selects exactly one pod, and still selects it after the pod is recreated.
         """

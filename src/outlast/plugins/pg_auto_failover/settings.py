@@ -24,7 +24,7 @@ MONITOR_USER: Final = "autoctl_node"
 
 REPLICATOR: Final = "pgautofailover_replicator"
 HEALTH_USER: Final = "pgautofailover_monitor"
-"""The role of the monitor's health checks.
+"""The PostgreSQL role with which the monitor logs in for its health checks.
 
 The monitor hard-codes the role's name as its password, so the password is not secret. The role therefore has
 no privileges, and may connect only from the monitor's address.
@@ -58,7 +58,10 @@ FAST: Final[Mapping[str, int]] = {
     "startup_grace_period": 1000,
     "network_partition_timeout": 2,
 }
-"""The timeouts of the ``fast`` profile. Shorter timeouts would not help, because keepers poll once a second."""
+"""The timeouts of the ``fast`` profile.
+
+Shorter timeouts would not help, because each node's keeper (pg_autoctl) polls the monitor only once a second.
+"""
 
 BRING_UP: Final[Mapping[str, int]] = {"health_check_period": 200}
 """The settings that are overridden during deployment, in every profile.
@@ -190,7 +193,7 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
 
 
 def node_parameters(spec: ClusterSpec) -> dict[str, str]:
-    """Return the data nodes' postgresql.conf parameters. All nodes share them, because a standby copies the file."""
+    """Return the postgresql.conf parameters that all data nodes share. A base backup copies this file to a standby."""
     return {
         **_common(),
         **(FAST_PARAMETERS if spec.profile == "fast" else {}),

@@ -1,8 +1,8 @@
 """The two SQL functions that Pgpool-II calls on the primary for online recovery (``pcp_recovery_node``).
 
 Pgpool-II provides them in the extension pgpool_recovery, which the PostgreSQL build from PyPI lacks. That extension
-only runs a script, so it is easy to replace. These functions have the same signatures, and the first runs Outlast's
-recovery script. It passes the addresses on standard input, never through a shell.
+only runs a script, so it is easy to replace. These functions have the same signatures. ``pgpool_recovery`` runs
+Outlast's recovery script, and passes it the addresses on standard input, never through a shell.
 
 Source: ``start_recovery()`` and sql/pgpool-recovery in Pgpool-II 4.3.5.
 """

@@ -135,10 +135,11 @@ class RepmgrCluster(pg.OperableServers):
     # starting and stopping
 
     async def start_node(self, node: str) -> None:
-        """Start a member's server and repmgrd. A former primary rejoins as a standby, or stays stopped until it can.
+        """Start a member's server and repmgrd.
 
-        If ``rejoin_delay`` is set or the operator action ``rejoin`` is disabled, a former primary starts as a
-        primary again, as it would on a machine that starts PostgreSQL at boot.
+        A former primary rejoins as a standby. If it cannot rejoin yet, it stays stopped. However, it starts as a
+        primary if ``rejoin_delay`` is set or the operator action ``rejoin`` is disabled. That imitates a machine
+        that starts PostgreSQL at boot.
         """
         await self._start(node, rejoin=self._may_rejoin(node) and not settings.rejoin_delay_s(self.spec))
 

@@ -90,7 +90,7 @@ def cycle_picture(details: Mapping[str, JSON]) -> CyclePicture | None:
 
 
 def _arrow(start: tuple[float, float], end: tuple[float, float], middle: float, kind: str, why: str) -> Arrow:
-    """Return an arrow that curves away from the centre, or to its left if it would pass through the centre."""
+    """Return an arrow that curves away from the diagram's centre. An arrow across the centre curves to the left."""
     mx, my = (start[0] + end[0]) / 2, (start[1] + end[1]) / 2
     dx, dy = end[0] - start[0], end[1] - start[1]
     length = math.hypot(dx, dy) or 1.0

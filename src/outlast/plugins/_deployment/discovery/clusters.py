@@ -104,10 +104,10 @@ def _without_link_targets(found: list[FoundFile], listing: FileListing) -> list[
 
 
 def _unused_twins(found: Sequence[FoundFile]) -> set[str]:
-    """Return the paths to ignore where a file also has a copy with its variables filled in, such as ``NAME.rendered``.
+    """Return one path to ignore from each pair of a file and its rendered copy, such as ``NAME.rendered``.
 
-    Normally the original is ignored. The copy is ignored instead if Compose files mention the file's program, but
-    none of them mentions the copy.
+    The copy has its variables filled in, so the original is normally ignored. The copy is ignored instead if some
+    Compose files mention the program that it configures, but none of those files mentions the copy.
     """
     usable = {file.path: file for file in found if file.kind and not file.is_template}
     projects = [file for file in usable.values() if file.kind == "compose"]
@@ -161,8 +161,8 @@ def _members(managers: Sequence[FoundFile], projects: Projects) -> Iterator[Clus
     for compose, services in projects.items():
         for service in services:
             for file in service.managers:
-                # Count a file only for the first Compose file of a directory that uses it. Any other Compose file
-                # there is an override or a variant, and describes the same containers.
+                # Several Compose files in one directory may use the same configuration file. Count only the first:
+                # the others are overrides or variants that describe the same containers.
                 if project_of.setdefault((file, compose.listed.parts[:-1]), compose) is compose:
                     member = read_member(file, service.variables)
                     hosts = member.hosts if file.kind == "pgpool" else member.hosts | service.hosts
@@ -206,8 +206,8 @@ def _group(
 def _behind_pgpool(pooler: ClusterMember, clusters: Sequence[LooseCluster]) -> list[LooseCluster]:
     closest = closest_clusters(pooler.file.listed, clusters)
     named = served_by(pooler.file, [cluster.members for cluster in closest])
-    # A nearby cluster may be behind this Pgpool-II even if their hosts do not match, because a host name may refer
-    # to any IP address. A mismatch rules the cluster out only if both sides use only IP addresses.
+    # Pgpool-II may name a backend by host name while the cluster's files give its IP address, or the reverse.
+    # A mismatch therefore rules out a nearby cluster only if neither side uses host names.
     comparable = [cluster for cluster in closest if _has_only_addresses([pooler, *cluster.members])]
     near = [cluster for cluster in near_owners(pooler.file, clusters) if cluster not in comparable]
     return [cluster for cluster in closest if cluster.members in named] or near
@@ -225,7 +225,7 @@ def _add_project(
     finder: CompanionFinder,
     usable: Sequence[FoundFile],
 ) -> None:
-    """Add a Compose file to each cluster whose nodes or DCS it runs, with the files that its containers use."""
+    """Add a Compose file and its containers' files to a cluster if those containers run the cluster's nodes or DCS."""
     runs = {file for service in services for file in service.managers}
     owners = [cluster for cluster in clusters if _is_started_by(cluster, compose, runs)]
     if not runs:
@@ -263,7 +263,7 @@ def _is_supported_by(cluster: LooseCluster, services: Sequence[ComposeService]) 
 def _add_damaged_peers(
     cluster: LooseCluster, listed: Sequence[ListedFile], found: dict[str, FoundFile]
 ) -> None:
-    """Add, as unreadable, the unrecognised files whose names match those of the cluster's node files.
+    """Add an unrecognised file to the cluster as unreadable if the file is named like the nodes' files.
 
     For example, ``db3.yml`` next to ``db1.yml`` and ``db2.yml`` is probably a node's damaged file.
     """
@@ -293,7 +293,7 @@ def _as_damaged(file: FoundFile) -> FoundFile | None:
 
 
 def _add_unusable(files: Sequence[FoundFile], clusters: Sequence[LooseCluster]) -> list[FoundFile]:
-    """Add templates, empty files and unreadable files to the clusters whose files they appear to be.
+    """Add each template, empty file or unreadable file to the clusters that it appears to belong to.
 
     Returns those unreadable files that belong to no cluster but still matter: the files whose name suggests a
     cluster manager's configuration, and the files that the user passed directly.

@@ -218,7 +218,11 @@ class VrrpInstance:
 
     @property
     def ignores_weighted_scripts(self) -> bool:
-        """Whether keepalived ignores the instance's weighted scripts, as it does in a sync group or at priority 255."""
+        """Whether keepalived ignores the instance's weighted scripts.
+
+        In a sync group of several instances, keepalived ignores them unless the group enables weighted tracking.
+        Any other instance's weighted scripts are ignored at priority 255.
+        """
         if self.group and len(_members(self.group)) > 1:
             return not (self.group.all("sync_group_tracking_weight") or self.group.all("global_tracking"))
         return self.priority == OWNER_PRIORITY

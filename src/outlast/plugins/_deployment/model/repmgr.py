@@ -112,7 +112,7 @@ class RepmgrNode:
     def is_since_5(self) -> bool:
         """Whether the node's repmgr is known to be release 5 or later.
 
-        If the release is not known, PostgreSQL 12 or later implies it, because older releases do not support those.
+        If the release is unknown, PostgreSQL's version decides: PostgreSQL 12 and later require at least repmgr 5.
         """
         if self.version:
             return not is_older(self.version, "5")

@@ -1,4 +1,4 @@
-"""Copies from one of the user's hosts its systemd units, their configuration files, and the files those refer to."""
+"""Copies a user's host: its systemd units, their configuration files, and any files that those files refer to."""
 
 from __future__ import annotations
 
@@ -95,8 +95,8 @@ class CollectedHost:
         await self._copy([*self._configurations(survey["path"]), *logins], optional=logins)
         await self._follow_all()
         await self._read_services(startup, survey["path"])
-        # Copy the settings of automatic package upgrades last, after all references have been followed. The files
-        # that these settings refer to are unrelated to the cluster, and must not be copied.
+        # Copy the settings of automatic package upgrades only now. Otherwise `_follow_all` would also copy the files
+        # that these settings refer to, which are unrelated to the cluster.
         await self._copy(survey["upgrades"])
         watchdog = self.live.facts.watchdog
         if (watchdog.is_armed or not watchdog.problem) if watchdog else "watchdog" in self.facts:
@@ -173,7 +173,7 @@ class CollectedHost:
         self._in_data.update(found["data"])
         for path in sorted(wanted & found["file"].keys()):
             text = found["file"][path]
-            # Debian's PostgreSQL units depend on a systemd generator, so the lab supplies its own.
+            # Skip Debian's PostgreSQL units. They depend on a systemd generator, so the lab replaces them.
             is_generated = re.search(r"/lib/.*/postgresql@?\.service", path) and "PGDATA" not in text
             if not is_generated and not text.startswith("-----BEGIN"):
                 self.files[re.sub(r"^/(?=(lib|s?bin)/)", "/usr/", path)] = text

@@ -63,8 +63,8 @@ def _lacks_unit(host: LiveHost, service: LiveService) -> bool:
         unit.program == "patroni" and unit.is_enabled and unit.state in ("stopped", "failed")
         for unit in host.facts.units
     ):
-        # Patroni started this server and then died. Do not give the server a unit of its own, because in a lab only
-        # Patroni can create its data directory.
+        # Patroni started this server and then died. In a lab, only Patroni can create the server's data directory,
+        # so a separate unit could not start the server.
         return False
     return not any(unit.program == program and unit.state == "running" for unit in host.facts.units)
 

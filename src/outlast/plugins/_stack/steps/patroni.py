@@ -150,7 +150,7 @@ class PatroniRollout:
         return host_steps(text, {self._nodes[0].name: [LOAD_FUNCTIONS, *lines]}, is_tested=is_tested)
 
     def _version_checks(self) -> Iterator[str]:
-        """Yield steps that check Patroni's version for each new setting, since an older Patroni silently ignores it."""
+        """Yield steps that check that Patroni supports each new setting. Patroni silently ignores unknown settings."""
         names = {
             path[-1] for keys in (self._dynamic, *self._own.values()) for path, value in keys.items() if value
         }

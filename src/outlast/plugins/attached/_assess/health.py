@@ -60,7 +60,8 @@ async def healthy_primary(
             f"{cluster.lab.name} is not healthy: {trouble} ({states})",
             hint=await _repair(cluster, view, repmgr or {}),
         ) from error
-    if (cluster.lab.folder / SCHEMA_NOTE).exists():  # last, as dropping the schema needs a primary
+    # Dropping a leftover schema needs a primary, so do it only after the cluster is healthy.
+    if (cluster.lab.folder / SCHEMA_NOTE).exists():
         await _remove_leftovers(cluster)
     assert view.primary is not None
     return view.primary
@@ -102,7 +103,8 @@ def _sync_trouble(cluster: AttachedCluster, view: ClusterView) -> str:
 
 async def _repair(cluster: AttachedCluster, view: ClusterView, repmgr: Mapping[str, HostService]) -> str:
     attached, stopped = cluster.attached, dict[str, list[str]]()
-    with contextlib.suppress(HostError):  # outlast doctor reports unreachable hosts
+    # Ignore an unreachable host. The advice ends with `outlast doctor`, which reports such hosts.
+    with contextlib.suppress(HostError):
         stopped = await stopped_units(attached)
     steps = list(repair_steps(cluster, view, stopped, repmgr))
     if attached.manager == "patroni" and not view.missing and _sync_trouble(cluster, view):

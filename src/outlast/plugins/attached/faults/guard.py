@@ -137,9 +137,9 @@ class GuardedFault(Fault):
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """Return how the fault has ended, or None if it is still active.
 
-        A hook (the user's own command for a fault) cannot tell a fault that stopped working (``LEAKED``) from a
-        cluster that recovered (``RECOVERED``). ``LEAKED`` is therefore reported as ``RECOVERED`` unless the fault
-        is meant to last until it is healed.
+        A fault may end because it stopped working (``LEAKED``) or because the cluster recovered (``RECOVERED``).
+        A hook, which is the user's own command for a fault, cannot tell the two apart. This method assumes a recovery,
+        unless the fault is meant to last until it is healed.
         """
         end = await self._inner.ended(cluster, injection)
         end = self._end_found_by_healing(injection) or end
@@ -165,7 +165,7 @@ class GuardedFault(Fault):
     async def _require_candidate(self, injection: Injection, view: ClusterView) -> None:
         """Raise UnavailableError unless a standby could take over as the primary.
 
-        A standby that could not take over may also count as down, towards the limit ``limits.nodes``.
+        ``limits.nodes`` caps the number of nodes that are down. A standby that could not take over may count as down.
         """
         if not self._cluster._needs_candidate:
             return

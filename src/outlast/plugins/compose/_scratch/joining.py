@@ -36,7 +36,7 @@ from outlast.timeout_scaling import scaled, scaled_deadline_ns
 
 _JOIN_TIMEOUT_S: Final = 300.0
 _SETTLED_S: Final = 8.0
-"""How many seconds the set of running programs must stay unchanged before the cluster counts as complete.
+"""The cluster counts as complete once the same programs have been running for this many seconds.
 
 The wait is needed because a container's entrypoint may start the cluster manager some time after PostgreSQL.
 """

@@ -38,10 +38,10 @@ class LogWorkload(RoutedWorkload):
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_order", "outage")
 
     def pinned_params(self, params: Mapping[str, Any], clients: int) -> Mapping[str, Any]:
-        """Limit a client that is pinned to one node to the partitions that the leader-following clients write to.
+        """Limit a pinned client, which always connects to one node, to the partitions that the other clients use.
 
-        Otherwise a partition could have only a pinned client writing to it. That partition would look unavailable
-        whenever its leader is on another node.
+        Each of the other ``clients`` writes to one partition and follows its leader. A partition with only a pinned
+        client would look unavailable whenever the partition's leader is on another node.
         """
         return {**params, "partitions": min(params["partitions"], clients)}
 

@@ -305,10 +305,10 @@ def _config_maps(cluster: ResourceCopy, manifest: UserManifest) -> list[Resource
 
 
 def _note_untested_commits(cluster: ResourceCopy, config_maps: Sequence[ResourceCopy]) -> None:
-    """Flag bootstrap SQL that lowers synchronous_commit for writes other than those of Outlast's clients.
+    """Flag bootstrap SQL that lowers synchronous_commit but does not affect Outlast's clients.
 
-    An example is SQL for a role, a database or a function that the clients do not use. The drills do not test such
-    writes, so the SQL is recorded as a difference that can change a verdict.
+    An example is SQL for a role, a database or a function that the clients do not use. The drills do not test the
+    affected writes, so the SQL is recorded as a difference that can change a verdict.
     """
     initdb = ("spec", "bootstrap", "initdb")
     database = re.escape(str(cluster.get(*initdb, "database") or "app"))

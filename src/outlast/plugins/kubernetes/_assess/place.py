@@ -74,8 +74,8 @@ class KubernetesPlace(AttachedPlace, ABC):
     async def primary_for(self, run: PlacedRun) -> str:
         """Wait until the cluster is healthy, and return the primary.
 
-        Some runs cut off the primary's Kubernetes node. If that node runs the control plane or is the operator's
-        only node, it must not be cut off, so this first switches over to a standby on another node.
+        Some runs cut off the primary's Kubernetes node. A node must not be cut off if it runs the control plane or all
+        of the operator's pods. If the primary is on such a node, this method first switches over to another node.
         """
         primary = await self.settled_primary()
         if not any(step.fault in NODE_CUTS for step in run.drill.timeline):

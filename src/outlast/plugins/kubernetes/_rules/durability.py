@@ -109,7 +109,8 @@ def check_required(cluster: OperatedCluster) -> Iterator[Problem]:
         return
     words = _first_step(cluster)
     if synchronous.insists_at.path[-1] == "maxSyncReplicas":
-        number = min(synchronous.count, max(int(cluster.instances.value) - 2, 1))  # leaves a standby to spare
+        # Subtract the primary and one spare standby, so that commits continue while a standby is down.
+        number = min(synchronous.count, max(int(cluster.instances.value) - 2, 1))
         words["insist"] = (
             "remove spec.minSyncReplicas and spec.maxSyncReplicas, and set spec.postgresql.synchronous to "
             f"{{method: any, number: {number}}} (from CloudNativePG 1.24)"
@@ -144,8 +145,8 @@ def check_spare_standby(cluster: OperatedCluster) -> Iterator[Problem]:
 def check_any_standby(cluster: OperatedCluster) -> Iterator[Problem]:
     """Report strict synchronous mode in a Patroni cluster with one instance.
 
-    CloudNativePG is skipped, because its webhook rejects this. For Zalando, the problem is certain only if the
-    operator's configuration is known, because that configuration can add instances.
+    CloudNativePG is skipped, because its webhook rejects such a cluster. The Zalando operator's own configuration can
+    add instances, so the finding is uncertain unless that configuration is known.
     """
     if not isinstance(cluster, PatroniOperatedCluster) or not cluster.synchronous.insists:
         return
@@ -182,7 +183,8 @@ def check_failover_quorum(cluster: OperatedCluster) -> Iterator[Problem]:
     if is_on or not _commits_wait(cluster) or synchronous.count >= cluster.instances.value - 1:
         return
     words = {}
-    if synchronous.count <= synchronous.outside:  # the webhook would reject failoverQuorum
+    # CloudNativePG's webhook rejects failoverQuorum unless `number` exceeds the number of external standbys.
+    if synchronous.count <= synchronous.outside:
         words["remedy"] = (
             f"Raise number to {synchronous.outside + 1}, or remove standbyNamesPre and standbyNamesPost. "
             "Only then set failoverQuorum to true"

@@ -147,10 +147,10 @@ async def _promoted_by_hand(stage: AlertStage) -> int:
 
 
 async def _primary_dies_for_good(stage: AlertStage) -> int:
-    """Power off the primary and prevent a failover, however fast the system is.
+    """Power off the primary and prevent a failover.
 
-    To prevent the failover, first pause the standbys' cluster managers, or Pgpool-II if it does the
-    promoting.
+    The processes that promote a standby are paused first, so that even a fast system cannot fail over. They are the
+    standbys' cluster managers, or Pgpool-II.
     """
     primary = await stage.one("primary")
     for service in stage.cluster.spec.services:

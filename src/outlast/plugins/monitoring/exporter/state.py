@@ -160,8 +160,8 @@ class LabSamples:
     def lag(self, node: str, at_ns: int) -> LagSample | None:
         """Return a standby's lag, or None for a primary or a node that has never been sampled.
 
-        The lag is still reported while there is no primary. While the standby is down, it is measured from
-        the standby's last known replay position, and so keeps growing.
+        The lag is still reported while there is no primary. While the standby is down, its last known replay position
+        is used, so the lag keeps growing.
         """
         state = self.nodes[node]
         if node == self.followed or state.sample is None or not self._positions:

@@ -84,8 +84,8 @@ def _weak_quorum(
     if not vital:
         return
     nodes = [node.name for node in deployment.patroni.nodes if node.host and node.host in vital]
-    # A single member on a dedicated host is a trade-off rather than a certain error, because failsafe_mode
-    # keeps the primary up while that member is down.
+    # A DCS with one member on a dedicated host may be a deliberate trade-off, so the finding is uncertain.
+    # Patroni's failsafe_mode can keep the primary up while that member is down.
     is_certain = is_complete and "localhost" not in vital and (bool(nodes) or len(hosts) > 1)
     words = {"members": plural(len(hosts), "member"), "host": " or ".join(nodes or vital) or "one host"}
     yield Problem(at, words, is_certain=is_certain), bool(nodes)
@@ -129,7 +129,7 @@ def check_kind(deployment: Deployment) -> Iterator[Problem]:
     compares_files=True,
 )
 def check_quorum_without_node(deployment: Deployment) -> Iterator[Problem]:
-    """Report a DCS that loses its quorum when a database host fails, just when a failover needs it."""
+    """Report a DCS that loses its quorum when a database host fails. Without the quorum, Patroni cannot fail over."""
     yield from (problem for problem, is_node in _weak_quorums(deployment) if is_node)
 
 

@@ -37,8 +37,8 @@ from outlast.plugins.postgres.importers.conf_file import version_in
 def check_scope(deployment: Deployment) -> Iterator[Problem]:
     """Report a node whose scope, namespace or Citus group differs from that of the other nodes.
 
-    The finding is uncertain if several nodes deviate, or if the node's name is a duplicate, because those
-    nodes may form a separate cluster on purpose.
+    The finding is uncertain if several nodes deviate, or if the deviating node has the same name as another node.
+    In both cases, the files may describe two clusters on purpose.
     """
     nodes = deployment.patroni.nodes
     names = Counter(node.name for node in nodes)
@@ -190,8 +190,8 @@ def check_logins(deployment: Deployment) -> Iterator[Problem]:
 def check_passwords(deployment: Deployment) -> Iterator[Problem]:
     """Report a role without a password, if pg_hba requires passwords.
 
-    The superuser is exempt if pg_rewind has a separate role, because only pg_rewind logs in to other nodes as
-    the superuser.
+    Patroni logs in to other nodes as the superuser only to run pg_rewind. The superuser therefore needs no password
+    if pg_rewind has its own role.
     """
     nodes = deployment.patroni.nodes
     has_rewind_role = all(node.local.login("rewind")["username"] for node in nodes)

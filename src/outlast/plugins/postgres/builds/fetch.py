@@ -28,15 +28,16 @@ from outlast.plugins.postgres.builds.install import (
 _OLDEST_FETCHED: Final = 12
 """The oldest major version that can be fetched.
 
-Outlast's built-in cluster presets need a newer version. This one is for labs that run the user's own configuration
-files.
+Outlast's built-in cluster presets need a newer version. Versions this old are for labs that run the user's own
+configuration files.
 """
 _STAGING: Final = ".partial-"
 
 
 def fetched(version: str) -> PostgresInstall | None:
     """Return the newest fetched build of a version such as ``17`` or ``17.4``, or None."""
-    installed.cache_clear()  # another process may have fetched it
+    # Another process may have fetched the build since the list of builds was cached.
+    installed.cache_clear()
     return next(
         (build for build in installed() if build.source == FETCHED and build.is_version(version)), None
     )

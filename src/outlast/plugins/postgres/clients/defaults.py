@@ -44,7 +44,8 @@ def rendered_on_route(cluster: Cluster, workload: WorkloadSpec, kind: str) -> Re
 def rendered_clients(workload: WorkloadSpec, dsn: str) -> RenderedSettings:
     """Return the settings of a workload's libpq clients that connect with ``dsn``."""
     config = with_timeouts(WorkerConfig(workload.name, "", dsn, 1), workload.timeouts)
-    # connect_timeout is the only timeout that an external program can get from an environment variable.
+    # An external program gets its settings through libpq's environment variables. Of the timeouts, only
+    # connect_timeout has such a variable.
     if isinstance(WORKLOADS[workload.name], OwnProgram):
         values = {"connect_timeout": str(conninfo_to_dict(config.dsn).get("connect_timeout", 0))}
     else:

@@ -61,8 +61,8 @@ def endpoints(config: WorkerConfig) -> ServerEndpoints:
     servers = []
     for host in hosts:
         name = f"{host.get('host') or host.get('hostaddr') or 'local'}:{host.get('port', '5432')}"
-        # A server that Outlast did not configure does not know its node name, so set ``outlast.node`` for the
-        # session.
+        # The workload's queries read ``outlast.node`` to identify the server. A server that Outlast did not configure
+        # lacks that setting, so set it for the session.
         if name in config.nodes and host.get("options"):
             host["options"] += f" -c outlast.node={config.nodes[name]}"
         servers.append(ServerEndpoint(name, make_conninfo("", **{**common, **host}).encode()))

@@ -84,9 +84,9 @@ def compare_topology(draft: Draft, spec: ClusterSpec, at: At) -> None:
 
 
 def _compare_rewind(draft: Draft, spec: ClusterSpec, at: At) -> None:
-    """Record a difference if the lab enables ``wal_log_hints`` or data checksums but the user's files do not.
+    """Record a difference if the lab turns on ``wal_log_hints`` or data checksums without being asked to.
 
-    pg_rewind needs one of the two, and the lab has both unless a file turns them off.
+    pg_rewind needs one of the two, so the lab enables both by default.
     """
     if spec.checksums and (("checksums",) in draft.settings or draft.is_set("checksums")):
         return

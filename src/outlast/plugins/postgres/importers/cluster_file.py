@@ -21,11 +21,11 @@ _WITHOUT_MANAGER: Final = frozenset({"haproxy", "pgbouncer", "postgresql", "pg_h
 def checked(imported: Imported, files: Sequence[str]) -> Imported:
     """Validate an import and return it, with a warning if this machine lacks a program that the cluster needs.
 
-    Raises ConfigError if the cluster's manager would be a guess, or if ``outlast validate`` would refuse the cluster.
+    Raises ConfigError if the cluster manager is unknown, or if ``outlast validate`` would refuse the cluster.
     """
     spec = imported.spec
-    # The files of programs such as HAProxy or PostgreSQL may be imported without those of a cluster manager. The
-    # unknown manager is then not an error, but is recorded as a significant difference from the user's cluster.
+    # The user may import only the files of HAProxy or PostgreSQL, for example. An unknown cluster manager is then not
+    # an error. It is recorded as a significant difference from the user's cluster.
     is_fragment = bool(imported.formats) and imported.formats <= _WITHOUT_MANAGER
     if spec.system != "streaming" and not is_fragment:  # "streaming" means that there is no manager
         require_known_manager(imported, files)

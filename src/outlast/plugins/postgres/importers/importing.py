@@ -158,8 +158,8 @@ def _read_once(
 def _with_differences(draft: Draft, result: Imported, files: Sequence[str]) -> ClusterSpec:
     """Return the spec, with a list of the ways in which the lab differs from the user's files.
 
-    If the cluster has HAProxy and nothing else determines how clients connect, ``client_route`` is also set: to
-    PgBouncer if the cluster has one, or else to HAProxy.
+    This function also sets ``client_route`` if the cluster has HAProxy and no route has been chosen. Clients then
+    connect through PgBouncer if the cluster has one, or else through HAProxy.
     """
     spec = result.spec
     at = At(draft.claims[spec.system][1].file if spec.system in draft.claims else files[0], None, "")
@@ -221,7 +221,7 @@ def _read_cluster(
 
 
 def _add_program_defaults(draft: Draft) -> None:
-    """Where a lab's default for a setting differs from the default of the real program, use the program's default.
+    """Give unset settings the defaults of the user's programs, such as Patroni, instead of Outlast's defaults.
 
     If ``--system`` replaces the user's cluster manager with another, the defaults of the user's manager still
     apply, so that a synchronous cluster stays synchronous.

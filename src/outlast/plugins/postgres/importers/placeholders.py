@@ -17,7 +17,7 @@ _LINES_SHOWN = 8
 
 @contextmanager
 def naming_templates(sources: Sequence[Source]) -> Iterator[None]:
-    """Replace a ConfigError that quotes a placeholder with an error that explains that the template is unrendered."""
+    """If a ConfigError quotes a placeholder, raise an error about the unrendered template instead."""
     try:
         yield
     except UnrenderedError:
@@ -33,7 +33,7 @@ def naming_templates(sources: Sequence[Source]) -> Iterator[None]:
 def check_templates(draft: Draft, sources: Sequence[Source]) -> None:
     """Raise ConfigError if an imported setting holds a placeholder.
 
-    Warn about the placeholders on any other line that the import used, or would have used once it was filled in.
+    Warn about a placeholder on any other line if the import used that line, or would use it in the rendered file.
     """
     for value, at in draft.settings.values():
         if placeholder := placeholder_in(value):

@@ -68,7 +68,7 @@ class PostgresqlImporter:
 
 
 def _note_missing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None:
-    """Record how the lab will differ from the user's server, where a setting that the lab needs is missing or wrong."""
+    """Record a difference for each setting that the lab needs but that the user's file omits or sets differently."""
     if "listen_addresses" not in lines:
         draft.differ(
             at,

@@ -173,8 +173,8 @@ def refusals(parameters: Mapping[str, str]) -> dict[str, str]:
 
     The settings that Outlast manages are always rejected. The others are checked only if PgBouncer is installed.
 
-    PgBouncer has no option to check a configuration, so it is started with nowhere to listen. It parses the
-    file first, and then exits.
+    PgBouncer has no option to check a configuration, so this function starts PgBouncer with nowhere to listen.
+    PgBouncer then parses the file and exits.
     """
     if wired := {
         name: "cannot be set: Outlast manages PgBouncer's listen address and authentication"

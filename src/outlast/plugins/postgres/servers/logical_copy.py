@@ -90,8 +90,8 @@ class LogicalPeer:
     async def subscribe(self, source: LogicalPeer, *, copy_data: bool) -> None:
         """Subscribe to all tables of ``source``.
 
-        The subscription tries both the source's normal port and ``ASIDE_PORT``, where it listens while it runs
-        without its cluster manager. With ``copy_data``, wait until the initial copy of every table is complete.
+        The subscription tries both the normal port and ``ASIDE_PORT``, because the source listens on ``ASIDE_PORT``
+        while it runs without its cluster manager. With ``copy_data``, wait until every table has been copied.
         """
         await source.ask(f"CREATE PUBLICATION {NAME} FOR ALL TABLES")
         address, passfile = source.node.address, str(self.server.passfile)

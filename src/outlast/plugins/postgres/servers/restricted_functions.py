@@ -67,7 +67,7 @@ _OPTIONAL: Final[Mapping[str, _Optional]] = {
 }
 
 POSITIONS: Final = frozenset({"pg_current_wal_lsn()", "pg_last_wal_replay_lsn()"})
-"""The functions that return WAL positions. Positions are compared across servers, so both must be available."""
+"""The functions that return a primary's and a standby's WAL position. Comparing the positions needs both functions."""
 TIMELINES: Final = _ANY_WAL_FILE
 RECOVERY: Final = "pg_control_recovery()"
 PAUSED: Final = "pg_is_wal_replay_paused()"
@@ -86,8 +86,8 @@ def without(query: str, refused: Collection[str]) -> str:
         return query
     if TIMELINES in refused or "pg_current_wal_insert_lsn()" in refused:
         query = query.replace(_WAL_FILE, _ANY_WAL_FILE)
-    # If pg_control_recovery() is denied, avoid pg_control_checkpoint() too. By itself, the last checkpoint may show a
-    # timeline that the standby has left.
+    # If pg_control_recovery() is denied, do not rely on pg_control_checkpoint() alone. A standby's last checkpoint may
+    # be on a timeline that the standby has since left.
     if RECOVERY in refused:
         refused = {*refused, "pg_control_checkpoint()"}
     empty = []

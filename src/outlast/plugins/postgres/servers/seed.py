@@ -68,7 +68,8 @@ async def initdb(lab: Lab, install: PostgresInstall, data: Path, *, checksums: b
         f"--username={SUPERUSER}",
         "--encoding=UTF8",
         "--locale=C",
-        "--auth-local=trust",  # For initdb's own single-user run. The cluster replaces pg_hba.conf.
+        # Trust applies only during setup, because the cluster replaces pg_hba.conf.
+        "--auth-local=trust",
         "--auth-host=reject",
         "--no-sync",
     ]

@@ -54,7 +54,7 @@ class Postmaster:
             raise TimeoutError("the postmaster has not exited")
 
     def wait_for_user_backends_to_close(self, timeout: float | None) -> bool:
-        """Wait until the simulated server is stopping or has exited, which stands for all sessions having closed."""
+        """Wait until the simulated server is stopping or has exited. Its sessions then count as closed."""
         return self._world.changes.until(
             lambda: not self._process.is_alive or self._server.phase == "stopping", timeout
         )

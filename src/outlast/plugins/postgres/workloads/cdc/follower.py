@@ -31,7 +31,7 @@ SILENCE_MAX_S: Final = 15.0
 THE_SLOT: Final = f"FROM pg_replication_slots WHERE slot_name = '{SLOT}'"
 _SLOT_LSN: Final = f"SELECT confirmed_flush_lsn {THE_SLOT}"
 _MARK: Final = "SELECT pg_logical_emit_message(true, 'outlast', '')"
-"""SQL that returns an LSN after all earlier commits.
+"""SQL that writes a marker to the WAL and returns the marker's LSN, which is higher than that of any earlier commit.
 
 The statement's own commit flushes the WAL, so that logical decoding can reach that LSN.
 """
