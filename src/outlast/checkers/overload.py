@@ -2,8 +2,8 @@
 
 Overload never explains data loss, split brain or replicas that differ, because delays cannot cause them. A failed
 check also stays failed if it missed its limit by more than the measured delays explain, or if its result cannot be
-compared with those delays. The module ``overload_delay`` makes that comparison. Finally, a check stays failed if
-the server's explicit refusals of clients alone exceed its limit.
+compared with those delays. The module ``overload_delay`` makes that comparison. Finally, the server may have explicitly
+refused clients. A check stays failed if those refusals are enough to exceed the check's limit.
 """
 
 from __future__ import annotations
@@ -83,8 +83,8 @@ def outage_grace_s(
     """Return how many seconds past its usual timeout a run should wait for an outage to end.
 
     The wait began at ``since_ns``, and the timeout passed at ``until_ns``. The result is 0 unless the machine was
-    overloaded. The extra wait is needed because overload may have prolonged the outage, and an outage whose end the
-    run never sees is not attributed to overload.
+    overloaded. Overload may have prolonged the outage. The run must wait longer to see the outage end, because only an
+    outage that ended can be attributed to overload.
     """
     if not too_busy(lateness, faults, since_ns - PAD_NS, until_ns, 2 * PAD_NS):
         return 0.0
@@ -124,8 +124,9 @@ def excused(
     if isinstance(from_s, float) and isinstance(until_s, float):
         since_ns = start_ns + int(from_s * NS_PER_S) - PAD_NS
         until_ns = start_ns + int(until_s * NS_PER_S) + PAD_NS
-    # An unthrottled workload keeps the CPUs busy before and after an outage, but not during it. Without the margin,
-    # the samples that overlap the start and end of the outage would attribute every short outage to overload.
+    # An unthrottled workload keeps the CPUs busy before and after an outage, but not during it. The samples at the
+    # outage's start and end include some of that busy time. Without the margin, those samples would make every short
+    # outage look like overload.
     margin_ns = 2 * PAD_NS if finding.name == "outage" else 0
     reason = too_busy(lateness, faults, since_ns, until_ns, margin_ns)
     if not reason:

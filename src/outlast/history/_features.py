@@ -65,8 +65,8 @@ class FeatureRecord:
         gone: The members that were removed, or that have a fault that is never healed.
         destroyed: The kinds of feature that one of the faults destroys on purpose.
         trouble: Why the features could not be observed, or "".
-        lapses: The features that did not work on an earlier primary, or for as long as a fault lasted. The
-            ``detail`` of each state starts by saying when the feature did not work.
+        lapses: The features that were broken for part of the run: while a particular node was the primary, or
+            throughout a fault. The ``detail`` of each state starts by saying when the feature did not work.
     """
 
     before: tuple[FeatureState, ...] = ()
@@ -78,7 +78,7 @@ class FeatureRecord:
 
     @property
     def lost(self) -> list[FeatureState]:
-        """The last state of each feature that got worse, although the drill did not remove anything that it needs."""
+        """The last state of each feature that got worse, except for the features in ``taken_away``."""
         return [state for state in self._worse() if not self._is_taken_away(state)]
 
     @property

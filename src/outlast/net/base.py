@@ -55,8 +55,8 @@ class Conditions:
     def suits_netem(self) -> bool:
         """Whether these conditions include a delay that netem can produce.
 
-        netem's jitter always reorders packets. netem also cannot release packets early, so a long delay would
-        continue after the fault is healed.
+        netem's jitter always reorders packets, so jitter requires ``reorder``. The delay must also be short: netem
+        cannot release queued packets early, so they would stay delayed after the fault is healed.
         """
         is_short = self.delay_ms + self.jitter_ms <= NETEM_DELAY_MS_MAX
         return self.holds and is_short and (self.reorder or not self.jitter_ms) and not self.rate_kbit

@@ -33,7 +33,7 @@ _NEEDS_A_HEAL: Final = ("rejoin_s", "writable_again_s")
 
 
 def check_permanent(drill: DrillSpec) -> None:
-    """Raise ConfigError if a fault cannot have ``heal: never``, or if that leaves a limit with nothing to measure."""
+    """Raise ConfigError if ``heal: never`` is invalid for a fault, or makes one of the drill's limits unmeasurable."""
 
     def refusal(reason: str, key: str, hint: str) -> ConfigError:
         return ConfigError(reason, file=f"drill {drill.name}", key=key, hint=hint)
@@ -59,7 +59,7 @@ def check_permanent(drill: DrillSpec) -> None:
 
 
 def needs_restrictions(drill: DrillSpec) -> str:
-    """Return the drill setting that forbids Outlast some repairs, such as restarting a node, or "" if there is none."""
+    """Return the drill setting that restricts Outlast's repairs, such as restarting a node, or "" if there is none."""
     if any(entry.heal == "never" for entry in drill.timeline):
         return "heal: never"
     return "operator" if turned_off(drill.operator) else ""

@@ -45,8 +45,8 @@ async def wait_for(unmet: Unmet, timeout_s: float, what: str) -> float:
 def accepted() -> Iterator[None]:
     """Convert a ClusterError in the block to StalledError.
 
-    Use it for the part of an operation that runs after the cluster has accepted the request, when a failure
-    can no longer be a refusal.
+    Use it after the cluster has accepted a request. From then on, an error means that the operation stalled, and not
+    that the cluster refused it.
     """
     try:
         yield

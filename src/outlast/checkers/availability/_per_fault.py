@@ -26,8 +26,8 @@ TAKES_DOWN: Final = frozenset(
 def judged_per_fault(judge: Callable[[History, float], Finding], history: History, limit: float) -> Finding:
     """Return the downtime finding, with a longer limit if further faults interrupted the cluster's recovery.
 
-    The limit is not extended if the downtime also exceeds it within a single period in which no new fault occurred,
-    whether between two faults or after the last.
+    Each quiet period, between two faults or after the last fault, is also judged alone. If the downtime in one such
+    period exceeds the limit, the limit is not extended.
 
     Args:
         judge: Checks a history's downtime against a limit in seconds.
@@ -54,8 +54,8 @@ def judged_per_fault(judge: Callable[[History, float], Finding], history: Histor
 def _setbacks(history: History) -> list[tuple[int, int]]:
     """Return (start, end) in ns for each fault that took a member down or partitioned the network, sorted by start.
 
-    The end is not when the fault was healed, but when several members stopped being down at once. It equals the
-    start if only one member was down.
+    The end is the last moment of the fault at which two or more members were down together. If only one member was
+    down, the end equals the start.
     """
     faults = [
         fault for fault in history.faults if fault.fault in TAKES_DOWN or fault.fault == "net_partition"

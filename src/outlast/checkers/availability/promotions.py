@@ -63,8 +63,7 @@ class Promotions:
 class UnplannedPromotions:
     """Counts the promotions that were observed while no fault or planned action was in progress.
 
-    The first primary is not a promotion. Neither is a node that reports being the primary of a timeline on
-    which it was already seen as the primary.
+    The first primary does not count as promoted. Each node counts at most once for each timeline.
     """
 
     limit: int = 0
@@ -115,8 +114,8 @@ class LeaderChanges:
         limit: The minimum number of changes. A minimum of 0 would always be met, so 0 means that no change is
             allowed.
         model_s: The longest downtime that the system's settings allow. If the workload ended sooner than this
-            after the first fault, a missing failover is ``invalid`` instead of a failure. It is 0 if waiting
-            longer would make no difference.
+            after the first fault, a missing failover is ``invalid`` instead of a failure. ``model_s`` is 0 if no
+            failover would happen even in a longer run.
     """
 
     limit: int = 1

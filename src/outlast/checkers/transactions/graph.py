@@ -48,8 +48,8 @@ class Graph:
     Attributes:
         n_txns: The number of transactions.
         n_nodes: The number of nodes, including auxiliary ones.
-        kind: The kind of each edge, as a bit mask. For example, RW | REALTIME is an anti-dependency that is
-            known only from real time.
+        kind: The kind of each edge, as a bit mask. For example, RW | REALTIME is an anti-dependency (RW) whose
+            inference relies on the real-time order of transactions.
     """
 
     n_txns: int

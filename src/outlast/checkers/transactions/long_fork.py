@@ -1,9 +1,9 @@
 """Detects long forks, in which two readers see two independent writes in opposite orders.
 
 Each key is written once. Of any two reads of the same keys, one must therefore have seen every write that the
-other saw. The checker sorts the reads by how many writes they saw and compares neighbours, because sets form
-a chain exactly when neighbours by size are nested. That takes O(r log r) time for r reads. Reads of different
-sets of keys are compared on the keys that they share.
+other saw. The checker sorts the reads by how many writes they saw, and checks that each read saw every write that the
+previous read saw. Inclusion is transitive, so this covers all pairs. That takes O(r log r) time for r reads. Reads of
+different sets of keys are compared on the keys that they share.
 
 Source: jepsen.tests.long-fork. The test by sorting is Outlast's addition.
 """

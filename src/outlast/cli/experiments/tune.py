@@ -180,7 +180,7 @@ def _clusters(system: str, options: TuneOptions) -> dict[Timing, ClusterSpec]:
 
 
 def _values(timing: Timing, spec: ClusterSpec) -> dict[str, Any]:
-    """Return the settings in ``timing`` and all other timeouts in effect, under the cluster manager's own names."""
+    """Return the settings in ``timing`` and all other timeouts in effect, named as the cluster manager names them."""
     values: dict[str, Any] = dict(knob_of(spec).in_force(spec))
     for key in (text.partition("=")[0] for text in timing):
         value: Any = to_document(spec)

@@ -1,8 +1,8 @@
 """Parses YAML 1.2, with the core schema and merge keys.
 
 Values are built directly from parser events. This yields the line of each key, detects duplicate keys, and
-prevents tags from constructing objects. Aliases share one value, so code that copies the result must limit how
-far they expand.
+prevents tags from constructing objects. An alias refers to the same object as its anchor. Code that copies the result
+may duplicate that object for each alias, so such code must limit the size of the copy.
 
 Source: YAML 1.2.2, chapter 10.3.2 (tag resolution of the core schema); yaml.org/type/merge.html.
 """
@@ -148,8 +148,8 @@ class _Builder:
             if not isinstance(event, ScalarEvent) or (event.tag is not None and not self._tags):
                 raise ReadError("a key must be a plain string", _line(event))
             key = event.value
-            # YAML does not treat no-break spaces as indentation, so the key would silently land in an outer
-            # mapping.
+            # YAML reads leading no-break spaces as part of the key, not as indentation. Without this check, the key
+            # would silently land in an outer mapping.
             if event.implicit[0] and key.startswith("\u00a0"):
                 raise ReadError("the line is indented with no-break spaces", _line(event))
             if key == "<<" and event.implicit[0]:

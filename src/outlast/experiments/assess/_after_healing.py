@@ -1,7 +1,8 @@
 """Judges the recovery time after healing, for failures whose faults are healed at fixed times.
 
-The drill's own outage limit includes the whole time from the first fault to the last healing. That limit is too
-generous if the outage begins later, for example when only the second of two faults takes the primary down.
+The drill's own outage limit includes the whole time from the first fault to the last healing. The outage may begin
+later, for example if only the second of two faults takes the primary down. The unused part of the limit could then hide
+a slow recovery.
 """
 
 from __future__ import annotations

@@ -25,10 +25,10 @@ The limit is this multiple of the outage that the cluster's timeouts predict. A 
 is assumed to stay down until the fault is healed.
 """
 _HELD_MAX_S: Final = 1200.0
-"""``_HELD_MAX`` does not cut the wait for recovery to fewer seconds than this.
+"""The lower bound, in seconds, of the limit that ``_HELD_MAX`` puts on the wait for recovery.
 
-The value is this high because Linux gives up on a TCP peer only after 16 minutes. It does not apply to a failure
-that needs manual recovery by design.
+A recovery may wait for a TCP timeout, and Linux gives up on a TCP peer only after 16 minutes. The bound does not apply
+to a failure that needs manual recovery by design.
 """
 _PAST_LIMIT_S: Final = 3.0
 REJOIN_S: Final = 6.0
@@ -46,6 +46,7 @@ class Experiment:
         outage_limit_s: The drill's limit on downtime.
         allowance_s: The margin by which ``outage_limit_s`` is below the user's recovery time objective. Downtime
             depends on when in the cluster manager's polling loop a fault happens, and a run may miss the worst moment.
+            The margin covers the extra downtime that the worst moment would cause.
         _after_healing_s: The limit on the recovery time after healing, if the faults are healed at fixed times.
         _place: The environment in which the experiment runs, or None for a lab.
         _program: The scenario's program-specific details if it tests the user's own program, or else None.
@@ -102,7 +103,7 @@ class Experiment:
             return max(drill.duration_s, self.model_s)
         if drill.until != "recovered":
             return drill.duration_s
-        # Even if the primary does not change, the drill runs for as long as a failover could take after the last step.
+        # After its last step, the drill keeps running long enough for a failover, even if none happens.
         watched_s = max(entry.at_s for entry in drill.timeline) + self.model_s
         return min(drill.duration_s, max(_last_heal_s(drill, self.model_s) + REJOIN_S, watched_s))
 
@@ -136,8 +137,8 @@ def _with_limits(failure: FailureMode, spec: ClusterSpec, rto_s: float | None) -
 def under_remedy(first: Experiment, spec: ClusterSpec, rto_s: float | None) -> Experiment:
     """Return the same experiment on a cluster with other settings. Raises ConfigError or UnavailableError.
 
-    If an assessment of the changed cluster would include a scenario of the same name, that scenario is used.
-    Otherwise, the times of the original scenario are scaled to the new timeouts.
+    ``spec`` may have its own failure scenario with the same name as ``first``. If so, that scenario is used. Otherwise,
+    the scenario of ``first`` is used, with its times scaled to the new timeouts.
     """
     twins = (failure for failure in failures_of(spec, first._place) if failure.drill.name == first.drill.name)
     return experiment_of(next(twins, None) or _retimed(first, spec), spec, rto_s, first._place)
@@ -181,9 +182,9 @@ def _stretched(drill: DrillSpec, factor: float) -> DrillSpec:
 def _limited(failure: FailureMode, spec: ClusterSpec, model_s: float, allowed_s: float) -> Experiment:
     """Return the experiment for a failure, with an outage limit that is derived from ``allowed_s``.
 
-    Normally the faults stay active, and the cluster must recover despite them, even if it is configured to wait for
-    a repair. The exception is a scenario whose faults are healed at fixed times (see ``_is_brief``). There,
-    ``allowed_s`` counts from the last healing.
+    Normally the faults stay active, and the cluster must recover despite them. This applies even if the cluster's
+    settings make it wait until the fault is repaired. The exception is a scenario whose faults are healed at fixed
+    times (see ``_is_brief``). There, ``allowed_s`` counts from the last healing.
     """
     drill, is_held = failure.drill, not _is_brief(failure)
     stated_s = float(drill.checks.get("outage_s") or 0.0)

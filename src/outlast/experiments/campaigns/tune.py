@@ -39,8 +39,8 @@ For these, the manager's documentation predicts how long they may last without a
 REACH: Final = 4
 """Bounds the search for the largest tolerated disturbance.
 
-The search goes up to this multiple of the amount that the user wants tolerated, or of the amount that the manager's
-timeouts predict if that is larger.
+The search stops at this multiple of the larger of two amounts: the tolerance that the user wants, and the tolerance
+that the manager's timeouts predict.
 """
 
 
@@ -89,8 +89,8 @@ class Tolerance:
 
     Attributes:
         forgives: For each kind of disturbance, such as "stall", how much the cluster tolerated without a failover.
-        rule_s: Two bounds from the manager's documentation. A stall of the primary up to the first never causes a
-            failover, and a stall longer than the second always does.
+        rule_s: A lower and an upper bound, in seconds, from the manager's documentation. A stall of the primary never
+            causes a failover if it ends by the lower bound, and always does if it exceeds the upper bound.
         outage_s: The downtime after the primary lost power, or None if there was no failover or writes did not
             resume.
         runs: The number of runs that the measurements took.

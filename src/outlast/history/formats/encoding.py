@@ -27,9 +27,9 @@ _STORING: Final = frozenset(
 def encode_value(value: Any) -> tuple[int, str | None]:
     """Encode a value as the pair (value, payload). O(size).
 
-    An integer is stored in the first element, and nil becomes (NONE, None). Anything else becomes JSON text
-    in the second element. A set becomes a sorted list. A map key that is not a string is written as JSON, and
-    a string key that would parse as JSON is quoted, so that 1 and "1" remain different keys.
+    An integer of magnitude below ``I64_MAX`` becomes (integer, None), and nil becomes (NONE, None). Anything else
+    becomes JSON text in the payload. A set becomes a sorted list. A map key that is not a string is written as JSON,
+    and a string key that would parse as JSON is quoted, so that 1 and "1" remain different keys.
     """
     return _Encoder().encode(value)
 
@@ -37,9 +37,10 @@ def encode_value(value: Any) -> tuple[int, str | None]:
 def encode_values(functions: Sequence[str], values: Sequence[Any]) -> list[tuple[int, str | None]]:
     """Encode the value of each operation, like ``encode_value``. O(size).
 
-    A set normally becomes a list. But if any operation writes a value that contains a set, sets must differ from
-    vectors, so each set becomes ``{SET_KEY: [members]}``. The exception is the result of reading a set object or
-    draining a queue. Such a result lists the collection's contents, so it stays a list.
+    A set normally becomes a list. But a vector also becomes a list, so a written set could be confused with a written
+    vector. If any operation writes a value that contains a set, each set therefore becomes ``{SET_KEY: [members]}``.
+    The exception is the result of reading a set object or draining a queue. Such a result lists the collection's
+    contents, so it stays a list.
 
     Args:
         functions: The function of each operation.

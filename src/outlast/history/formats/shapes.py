@@ -4,8 +4,8 @@ A *skeleton* is a record's text with its numbers taken out, and a *slot* is the 
 records share a skeleton. The ordinary parser reads each skeleton once, with a placeholder in each slot, so the fast
 reader needs no grammar of its own. The resulting event is a *shape*: a template for every record with that skeleton.
 
-A skeleton has no shape if its integers could affect more than their own positions. In a set, for example, they
-affect the order and the number of members.
+A skeleton has no shape if different integers could change the structure of the event. In a set, for example, the
+integers determine the order and the number of the members.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ _PREFIX: Final = str(random.SystemRandom().randrange(10**13 + 1, 10**14, 2))
 _BASE: Final = int(_PREFIX) * 10 * SLOTS_MAX
 """The base of the placeholder integers.
 
-The placeholder for the n-th number in a record is ``_BASE + n``, counting from 0. If it stands for a whole list of
-integers (a ``RUN``), ``SLOTS_MAX`` is added as well.
+The placeholder for the n-th number in a record is ``_BASE + n``, counting from 0. The placeholder for a whole list of
+integers (a ``RUN``) is ``_BASE + SLOTS_MAX + n``.
 """
 _FLOAT: Final = f"0.{_PREFIX}"
-"""The placeholder for every float. The prefix is odd, so it has no trailing zero that ``repr`` would drop."""
+"""The placeholder for every float. ``repr`` would drop a trailing zero, so ``_PREFIX`` is an odd number."""
 _SLOT: Final = re.compile(b"[" + NUMBER + RUN + FLOAT + b"]")
 _PLACEHOLDER: Final = re.compile(_PREFIX + r"([01])(\d{3})")
 
@@ -80,7 +80,7 @@ def shape_of(form: Any) -> Event | None:
         # A list of integers in an error text needs its original spacing, which a template would lose.
         and f"{_PREFIX}1" not in (event.error or "")
         and _FLOAT not in (event.error or "")
-        # A numeric :rebalance-log changes the event according to whether it is 0, so it cannot be a placeholder.
+        # A :rebalance-log marks the event as rebalanced unless its value is 0. A placeholder would hide the 0.
         and type(form.get(":rebalance-log")) not in (int, float)
     )
     return event if fits else None

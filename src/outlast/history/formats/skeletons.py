@@ -33,8 +33,8 @@ _PAD: Final = b"_" * 24
 _DIGITS_MAX: Final = 19
 """The maximum number of digits of an integer that is extracted from the text.
 
-A number of this length is extracted only if it is below 4·10¹⁸. That is enough for a timestamp in nanoseconds since
-1970, and fits in an int64.
+A 19-digit integer is extracted only if it is below 4·10¹⁸. Such integers fit in an int64, and include timestamps in
+nanoseconds since 1970.
 """
 _LINE_END: Final = re.compile(rb"\}(?=[ \t,]*(?:;|\n[\s,]*[{#;]))")
 _RECORD_END: Final = re.compile(rb"\}(?=[\s,]*[{#;])")
@@ -43,7 +43,7 @@ _RECORD_END: Final = re.compile(rb"\}(?=[\s,]*[{#;])")
 If it splits the text in the wrong place, the piece fails to parse and is joined with the next piece.
 """
 _LINE_BYTES_MAX: Final = 2048
-"""The average line length, in bytes without the integers, above which each line is assumed to hold many records."""
+"""If the average line has more bytes than this, not counting integers, lines are assumed to hold many records."""
 _LAST_DIGITS: Final = np.array(
     [0x0F0F0F0F0F0F0F0F >> 8 * (8 - n) << 8 * (8 - n) for n in range(9)], np.uint64
 )

@@ -111,7 +111,7 @@ NODE_SETTINGS: Final = (
     *_SERVER_SETTINGS,
 )
 NOTIFIES_SINCE: Final = "4.1"
-"""The first release that tells systemd that it is ready, which ``Type=notify`` waits for."""
+"""The first release that sends systemd the readiness notification that a ``Type=notify`` unit waits for."""
 PRIMARY_ROLE_SINCE: Final = "4.0"
 """The first release that passes ``primary`` to callbacks instead of ``master``."""
 TIMING_RULE_SINCE: Final = "3.2"

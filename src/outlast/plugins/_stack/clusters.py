@@ -134,8 +134,8 @@ class UserClusters:
             return
         live = list(filter(_is_named_live_settings, self.strays.files))
         for cluster in self.clusters:
-            # Ignore a show-config file that is in the directory of one of its own cluster's nodes. The user may
-            # have passed it unintentionally, with a glob such as `shop/* billing/*`.
+            # Ignore a cluster's show-config file if it is in the directory of one of that cluster's nodes. A glob such
+            # as `shop/* billing/*` picks up such a file even if the user did not mean to pass it.
             live += [
                 file
                 for file in cluster.named_live_settings
@@ -151,8 +151,8 @@ class UserClusters:
     def is_left_out(self, stray: FoundFile) -> bool:
         """Return whether a file that belongs to no cluster can be skipped.
 
-        This is so if the file is of a recognised kind and was found by searching a directory that holds a cluster. A
-        file of unknown kind is kept, because it may be a node's broken configuration.
+        The file must have been found by searching a directory that holds a cluster, and its kind must be known. A file
+        of unknown kind is kept, because it may be a node's broken configuration.
         """
         if not stray.listed.root or not stray.kind:
             return False
@@ -244,7 +244,7 @@ def _is_named_live_settings(file: FoundFile) -> bool:
 def _add_live_settings(
     on_hosts: Sequence[UserCluster], loose: Sequence[LooseCluster], strays: LooseCluster
 ) -> None:
-    """Give the ``patronictl show-config`` files that the user passed to each cluster in `on_hosts`.
+    """Add the user's ``patronictl show-config`` files to each cluster in `on_hosts`.
 
     `on_hosts` are the clusters whose files are arranged in one directory for each host, and `loose` are the others.
     A file in the directory of a node in `loose` stays with that node's cluster.

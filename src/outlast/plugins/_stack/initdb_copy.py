@@ -1,4 +1,4 @@
-"""Caches the output of initdb, so that it runs only once for all labs of an assessment.
+"""Caches a copy of initdb's output, so that the labs of an assessment need not each run initdb.
 
 The launcher in ``versions/patroni_builds.py`` creates and unpacks the copy on the host.
 
@@ -21,8 +21,8 @@ from outlast.systems._start_copy import START_COPY
 def sharing_initdb(root: Path) -> Iterator[None]:
     """Share initdb's output between labs. Wrap this around the bootstrap of the host whose root is ``root``.
 
-    If there is cached output, it is put on the host before the block runs. Otherwise the output that the host
-    creates is cached afterwards. This does nothing unless a cache is set in ``START_COPY``.
+    If the cache has a copy, the host receives that copy before the block runs. Otherwise the host runs initdb, and its
+    output is cached after the block. This function does nothing unless a cache is set in ``START_COPY``.
     """
     if (copy := START_COPY.get()) is None:
         yield

@@ -28,8 +28,8 @@ WHERE usename IS NOT NULL AND datname <> 'repmgr' AND application_name !~ '^({LO
       AND strpos(query, '{LOAD_NAME}.') = 0))
 """
 # Counts the changed rows: for each table in the database that Outlast connects to, and in total for each other
-# database. A database's total includes its system catalogs. It is useless for Outlast's database, because Outlast
-# itself changes the catalogs there.
+# database. A database's total includes its system catalogs. Outlast itself changes the catalogs of the database that it
+# connects to, so that database's total would prove nothing.
 _COUNTERS: Final = f"""
 SELECT format('the table %I.%I', schemaname, relname), n_tup_ins + n_tup_upd + n_tup_del, true FROM pg_stat_user_tables
 WHERE schemaname NOT IN ('{LOAD_NAME}', 'repmgr') AND NOT starts_with(schemaname, 'pg_temp')

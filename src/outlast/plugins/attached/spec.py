@@ -47,7 +47,7 @@ from outlast.plugins.attached.managers import (
 from outlast.plugins.attached.platforms import PLATFORMS
 
 ATTACHED: Final = "attached"
-"""The name under which attached clusters are registered, both as a ``system`` and as a kind of lab (a runtime)."""
+"""The name of both the ``system`` and the runtime (the kind of lab) that attached clusters use."""
 
 ATTACHED_NAME: Final = "attached.json"
 """The file in a lab's folder that holds the AttachedSpec."""
@@ -349,7 +349,8 @@ class AttachedSpec:
         outage_s: The longest outage that the manager's timeouts allow.
         allow: The actions that are permitted.
         dcs: The addresses at which the nodes reach the etcd members or the monitor.
-        start: The command that starts a node's manager on its machine, or its server if there is no manager.
+        start: The command that starts the cluster manager on a node's machine. Without a manager, the command starts
+            PostgreSQL.
         sudo: Whether Outlast uses sudo to start its agent, the helper process that it runs on each machine.
             ``python`` is the agent's interpreter, and ``ssh_options`` are extra arguments for ssh.
         hooks: The user's own commands for injecting, proving and healing faults, by fault name. They are used
@@ -467,8 +468,8 @@ class AttachedSpec:
     def dcs_hosts(self) -> tuple[str, ...]:
         """The machines that run a DCS member.
 
-        A machine that runs Consul may be only a client, so it counts only if ``dcs`` lists its address. If that
-        leaves no machine at all, every Consul machine counts.
+        A machine that runs Consul may be only a client, so it counts only if ``dcs`` lists its address. If the result
+        would then be empty, all machines that run Consul count.
         """
         hosts = [host for host in self.hosts if not host.units.keys().isdisjoint(DCS_PROGRAMS)]
         listed = {member.partition(":")[0] for member in self.dcs}

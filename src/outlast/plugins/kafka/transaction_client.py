@@ -2,7 +2,8 @@
 
 Like Kafka's own clients, this client retries a request on the current leader or coordinator, so a transaction
 can survive a change of leader. If the client cannot complete a transaction, it starts a new session, which
-aborts the open transaction. Therefore a transaction whose commit was never sent has definitely failed.
+aborts the open transaction. Only a commit request can commit a transaction, so a transaction has definitely failed if
+that request was never sent.
 """
 
 from __future__ import annotations
@@ -111,7 +112,7 @@ class KafkaTransactor:
         return await self._ask(partition, wire.PRODUCE, body, wire.read_produced)
 
     async def _copy(self, partition: int, told: dict[str, Any]) -> None:
-        """Consume a partition from the group's offset, and send a copy of each message to the partition for copies.
+        """Consume a partition from the group's offset, and send a copy of each message to the topic's last partition.
 
         The group's new offset is added to the transaction.
         """
@@ -195,8 +196,8 @@ class KafkaTransactor:
 async def read_transactions(config: WorkerConfig) -> Contents:
     """Abort the clients' open transactions, and return the committed messages. Raises OSError on failure.
 
-    Each transaction writes its own number as its messages. In the result, the key ``config.workload`` maps to the
-    numbers of the transactions that have a committed message.
+    Each message that a transaction produces, other than a copy, holds that transaction's number. In the result, the key
+    ``config.workload`` maps to the numbers of the transactions that have a committed message.
     """
     for number in range(config.clients):
         successor = KafkaTransactor(config, number)

@@ -172,7 +172,7 @@ class RelayLink:
     async def relay_plan(self) -> RelayPlan:
         """Return the settings with which the relay pod was started. The link must be open.
 
-        The image that they name is known to have Python.
+        The image in these settings is known to have Python.
         """
         return (self._relay or await _in_thread(self._relayed())).plan
 
@@ -321,8 +321,8 @@ class RelayLink:
         while time.monotonic() - self._used_at < IDLE_S:
             relay = self._relay
             if relay is not None and relay.tunnel.is_lost:
-                # Start the next relay on another node if possible. This node may be down, and the scheduler takes most
-                # of a minute to notice that.
+                # Start the next relay on another node if possible. The lost relay's node may be down, and the scheduler
+                # takes most of a minute to notice a dead node.
                 if {pod.node for pod in self.watch.pods.values()} - {"", relay.node, *self._avoided}:
                     self._suspect = (relay.node,)
                 self._replace(None)

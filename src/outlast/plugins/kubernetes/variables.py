@@ -79,8 +79,8 @@ async def read_variables(kubectl: Kubectl, pod: Pod, container: str, wanted: str
     """Return a container's variables, including the values from the Secrets and ConfigMaps that are readable.
 
     Args:
-        wanted: A regular expression for the variable names of interest. A Secret is not read if only ``env`` entries
-            with other names refer to it.
+        wanted: A regular expression for the variable names of interest. An ``env`` entry's Secret or ConfigMap is read
+            only if the entry's name matches. Those in ``envFrom`` are always read.
     """
     spec = pod.container(container)
     references = {reference for entry in spec.get("envFrom") or () for reference in _references(entry, "Ref")}

@@ -13,7 +13,7 @@ from outlast.plugins.patroni.settings import REST_PORT
 PATRONI_SCRAPE_S: Final = 5
 """The scrape interval for Patroni, in seconds.
 
-Scrapes are infrequent because the process that serves the REST API also renews the leader key.
+One Patroni process both serves the metrics and renews the leader key. Frequent scrapes could delay the renewal.
 """
 
 

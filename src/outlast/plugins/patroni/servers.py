@@ -171,8 +171,8 @@ class PatroniServers(OperableServers):
     async def start_patroni(self, node: str) -> None:
         """Start Patroni on a node. If the cluster uses a watchdog, start that first.
 
-        Unless the user supplied a build of Patroni, it is forked from the host's init process, which has already
-        imported Patroni's modules.
+        By default, Patroni is forked from the host's init process, which has already imported Patroni's modules. A
+        build that the user supplied runs as a separate program instead.
         """
         host = self.lab.hosts[node]
         await hostnames.use_resolver_files(self.spec, host)
@@ -301,7 +301,7 @@ class PatroniServers(OperableServers):
         if missing := self.missing(streamed, primary):
             return missing
         if self.spec.sync != "off" and len(self.spec.nodes) > 1 and not synchronous:
-            # The record in etcd determines which standby may be promoted.
+            # Patroni promotes only a standby that is recorded in etcd, so the cluster cannot fail over yet.
             return "Patroni has not recorded its synchronous standby yet"
         return ""
 

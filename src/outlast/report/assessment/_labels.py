@@ -19,9 +19,10 @@ FINDING_TITLES: Final = {
 
 
 def is_simulated(finding: AssessedFinding, assessment: Assessment) -> bool:
-    """Return whether a finding originates in the simulation and is either only suspected or marked as accepted.
+    """Return whether a finding counts as a result of the simulation.
 
-    An accepted finding originates in the simulation if the simulation proposed the failure that produced it.
+    A finding with the status "suspected" always counts. An accepted finding counts if the simulation proposed the
+    failure that produced the finding.
     """
     proposed = [failure.title for failure in assessment.tested if failure.origin == "simulation"]
     return finding.status == "suspected" or (finding.accepted and finding.failure in proposed)

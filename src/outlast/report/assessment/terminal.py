@@ -113,8 +113,8 @@ def _patch(out: Lines, assessment: Assessment, changes: Sequence[ConfigChange]) 
     if not any(change.diff for change in changes):
         _steps(out, changes)
         return
-    # If the failures were not injected in labs, no pointer to the steps is needed. For the user's own cluster, the
-    # "Next" field already has one. For a copy of it, the steps are printed below.
+    # Only an assessment in labs needs this pointer to the steps. For the user's own cluster, the "Next" field points to
+    # the steps. For a copy of the cluster, the steps are printed below.
     if steps_of(changes) and not assessment.place:
         out.field(
             "Roll out", "A running cluster needs more than the patch: follow the steps in the full report."

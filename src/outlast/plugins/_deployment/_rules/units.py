@@ -220,7 +220,7 @@ def check_user(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(cluster="by host", files=_UNIT, bad="KillMode=mixed", good="KillMode=process"),
 )
 def check_kill_mode(deployment: Deployment) -> Iterator[Problem]:
-    """Report a ``KillMode`` with which systemd stops PostgreSQL when Patroni exits, as it does by default."""
+    """Report a ``KillMode`` that makes systemd stop PostgreSQL when Patroni exits. The default mode does this."""
     for service in deployment.running("patroni"):
         if service.unit.get("KillMode") not in ("process", "none"):
             mode = _setting(service, "KillMode")

@@ -13,8 +13,8 @@ from outlast.plugins._deployment.commands import ProgramCall
 from outlast.plugins._deployment.facts.services import LiveHost, LiveService
 from outlast.plugins._deployment.remote import ask
 
-# List the sudo rules of the service's user as root. If that user ran `sudo -l` and had no rules, sudo would log a
-# security incident.
+# Root runs this script to list the sudo rules of the service's user. If the service's user ran `sudo -l` and had no
+# rules, sudo would log a security incident.
 _LIST: Final = r"""
 command -v sudo >/dev/null || record fact missing
 record fact rules; COLUMNS=9999 sudo -n -l -U "$1" | cat
@@ -57,7 +57,7 @@ async def sudo_problems(
 def _is_literal(call: ProgramCall) -> bool:
     """Return whether all of a call's arguments are known literally.
 
-    A final argument of 1 or 2 is not trusted, because it may be the start of a redirection such as ``2>&1``.
+    A final 1 or 2 may not be an argument at all, but the file descriptor of a redirection such as ``2>&1``.
     """
     words = (call.sudo_user, *call.arguments)
     return not call.is_wrapped and words[-1] not in ("1", "2") and not re.search(r"[$%`*]", " ".join(words))

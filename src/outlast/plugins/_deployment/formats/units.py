@@ -203,8 +203,8 @@ def is_masked(name: str, paths: Collection[str], read: Callable[[str], str]) -> 
 def real_name(name: str, paths: Collection[str], read: Callable[[str], str]) -> str:
     """Return the real name of a service if ``name`` is an alias, or else ``name`` itself.
 
-    Aliases are found through ``Alias=`` lines, because copying a host's files turns an alias's symlink into a
-    file.
+    On a host, an alias is a symlink to the real unit. Copying the host's files turns the symlink into a plain file, so
+    this function looks for ``Alias=`` lines instead.
     """
     declared = re.compile(rf"(?m)^[ \t]*Alias\s*=(.*\s)?{re.escape(name)}\.service\b")
     main = next((path for path in _places(name) if path in paths), None)

@@ -173,9 +173,9 @@ class PgpoolInstance:
 
     @property
     def follows_endpoint(self) -> bool:
-        """Whether Pgpool-II leaves failover to a service that moves the primary's address, as Aurora does.
+        """Whether Pgpool-II leaves failover to another service, which keeps one address pointed at the primary.
 
-        A Kubernetes Service does the same.
+        Aurora and a Kubernetes Service are examples.
 
         Source: Pgpool-II's manual, "Aurora Configuration Example".
         """

@@ -45,8 +45,8 @@ class OverlayPatch:
 def _may_match(pattern: str, value: str) -> bool:
     """Return whether a regular expression may match a value.
 
-    Only a literal name, or a list of names such as ``a|b``, is compared. Any other pattern is assumed to match,
-    because running it could take very long.
+    The expression is never run, because that could take very long. A literal name, or names joined by ``|`` without
+    dots or parentheses, is compared as text. Any other pattern is assumed to match.
     """
     return (
         not re.fullmatch(r"[\w|()-]+|[\w.-]+", pattern)

@@ -1,7 +1,7 @@
 """Generates commands that apply a fix's edits to the real files, using only sh and awk.
 
-The edits must tolerate lines that differ, because the real files hold the real passwords, which were replaced in
-the copies that Outlast tested.
+Outlast tested copies of the files in which the passwords were replaced. Lines with a password therefore differ in the
+real files, and the edits must tolerate that.
 """
 
 from __future__ import annotations
@@ -130,7 +130,8 @@ def _changes(edit: FileEdit) -> Iterator[str]:
     """Yield the input lines of the edit script. Each change has enough context to match exactly one place."""
     old, new = [_START, *edit.old, _END], [_START, *edit.new, _END]
     hidden = {index + 1 for index in hidden_lines(edit.old)}
-    # Use wildcards for lines with a byte order mark or trailing spaces, which copying from a terminal can lose.
+    # Copying the script from a terminal can lose a byte order mark or trailing spaces, so use wildcards for lines that
+    # have either.
     hidden |= {index for index, line in enumerate(old) if line != line.rstrip().removeprefix("\ufeff")}
     marked: list[str] = []
     for kind, old_start, old_end, start, end in SequenceMatcher(None, old, new, autojunk=False).get_opcodes():

@@ -35,7 +35,7 @@ The time is short because a pooler may wait for its clients to disconnect, and t
 
 
 class _ContainerFault(Fault):
-    """The base class of faults on containers. Each copies the name and parameters of an ordinary lab fault.
+    """The base class of faults on containers. A container fault takes its name and parameters from a lab fault.
 
     A subclass implements ``inject``, ``proof`` and ``undo`` for one host.
     """

@@ -164,7 +164,7 @@ def _indent(line: str) -> str:
 def _files_below(top: Path) -> Iterator[Path]:
     """Yield the files that may be the source of a container's file.
 
-    Documentation is skipped, because it often quotes configuration files and would be mistaken for their source.
+    Documentation is skipped. A README that quotes a configuration file could be mistaken for that file's source.
     """
     for folder, folders, names in os.walk(top):
         folders[:] = sorted(name for name in folders if not name.startswith(".") and name != "node_modules")

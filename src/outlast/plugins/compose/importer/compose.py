@@ -336,7 +336,7 @@ def _note_rest(members: Sequence[Classified], draft: Draft) -> None:
 def _note_wiring(draft: Draft, members: Sequence[Classified]) -> None:
     """Record the network and volume settings that the lab does not reproduce.
 
-    These are a container that shares no network with a database server, and a data volume that is shared, temporary
+    Two cases are recorded: a container shares no network with a database server, or a data volume is shared, temporary
     or read-only.
     """
     for server, other in product(

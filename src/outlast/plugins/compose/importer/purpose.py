@@ -1,6 +1,6 @@
 """Classifies a container as a PostgreSQL server, a supporting program, a job, or something else.
 
-The command is considered first, because one image often serves several purposes. After that come the image, the
+Containers with different purposes often share one image, so the command is examined first. Next come the image, the
 scripts, the volumes and variables, and finally the service's name.
 """
 
@@ -77,8 +77,8 @@ def purpose_of(container: Container, role: ContainerRole | None, starts: Iterabl
         text = " ".join(part.text.strip() for part in command)
         if start.search(text) and not re.search(r"\.sh\s+(haproxy|etcd)\b", text):
             return _server_or_job(container, text)
-        # If the command mentions keepalived, try the kind OTHER (which includes keepalived) last. keepalived may be
-        # only a helper of the container's main program.
+        # keepalived may be only a helper of the container's main program. The pattern for OTHER matches keepalived, so
+        # try OTHER last if the command mentions keepalived.
         for kind, program in sorted(
             _PROGRAMS.items(), key=lambda entry: entry[0] == OTHER and "keepalived" in text
         ):
@@ -133,10 +133,11 @@ def _server_or_job(container: Container, command: str) -> str:
 
 
 def _may_be_anything(container: Container, kind: str) -> bool:
-    """Return whether to believe that a container runs the program ``kind``, as its service's name suggests.
+    """Return whether a container may really run the program ``kind``, which its service is named after.
 
-    If there is a Dockerfile, its commands or the startup scripts must mention the program. Otherwise the name is
-    believed unless the image and the command point to something else.
+    If there is a Dockerfile, its commands or the startup scripts must mention the program. Without a Dockerfile, the
+    result is False only if the container uses a prebuilt image that is not PostgreSQL's, and either sets its own
+    command or is named after Grafana.
     """
     if container.stage is not None:
         return any(

@@ -109,7 +109,7 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
 
 
 def _added_file(container: Container) -> Source | None:
-    """Return the file that Bitnami's Pgpool-II image adds to the configuration that it generates from variables."""
+    """Return the user's extra configuration file. Bitnami's Pgpool-II image adds it to the generated settings."""
     target = container.variable("PGPOOL_USER_CONF_FILE")
     return next((file.source for file in container.files if file.target == target), None)
 

@@ -25,7 +25,7 @@ _REPLY_NS: Final = 20_000_000
 _SHUTDOWN_NS: Final = 250_000_000
 """The time window for recognizing that a server shutdown interrupted a commit's wait for a synchronous standby.
 
-A shutdown is assumed if the wait ended less than this long before Outlast's sampling connection was lost.
+If Outlast's sampling connection was lost within this time after the wait ended, a shutdown is assumed.
 """
 _UNFLUSHED_NS: Final = 30_000_000_000
 """The longest time that an asynchronous commit can stay unflushed: three times the maximum wal_writer_delay."""
@@ -113,7 +113,8 @@ class TermCommits:
 
     Args:
         term: The term, which must have at least one sample.
-        written: Given a commit's changes, returns who made it (such as the user's program) and which tables it wrote.
+        written: A function that maps a commit's changes to the commit's author (such as the user's program) and the
+            tables written.
         faults: The faults of the run.
         prepared: The PREPARE TRANSACTION records by transaction ID. Pass the same dictionary for every term, and
             process the terms in order.
@@ -200,8 +201,8 @@ class TermCommits:
     def unrecorded(self, before_ns: int) -> int:
         """Return how many transactions were visible but missing from the WAL when the server stopped.
 
-        Only stops before ``before_ns`` count. With synchronous_commit off, a crash loses such transactions and leaves
-        no record of which client made them.
+        With synchronous_commit off, a crash loses such transactions and leaves no record of which client made them. The
+        count covers only times when the server stopped before ``before_ns``.
         """
         count = 0
         for earlier, sample in zip(self._samples, self._samples[1:], strict=False):
@@ -232,7 +233,7 @@ class TermCommits:
             index += 1
         growth = self._term.wal.growth
         seen_ns = sample.at_ns if is_visible else growth[bisect_left(growth, (commit.lsn, 0))][1]
-        # The samples bound the time, because a fault may have moved the server's clock.
+        # A fault may have moved the server's clock, so clamp the commit's timestamp to the times of the samples.
         began_ns = min(seen_ns, commit.clock_ns - sample.clock_ns + sample.at_ns)
         ended_ns = max(began_ns, earliest_ns) + 1
         return _Sighting(commit, written, index, is_visible, has_waited, began_ns, ended_ns, seen_ns)
@@ -240,7 +241,8 @@ class TermCommits:
     def _has_prepared(self, prepare: Commit, index: int) -> bool:
         """Return whether the sample at ``index`` shows that PREPARE TRANSACTION had returned to the client.
 
-        A snapshot cannot show this, so it is inferred from the flush position and the list of waiting transactions.
+        A snapshot lists a prepared transaction as still running. The statement therefore counts as returned if its WAL
+        record was flushed and the transaction is not waiting for a standby.
         """
         was_flushed = index > 0 and self._flushed[index - 1] >= prepare.lsn
         return was_flushed and prepare.xids[0] not in self._samples[index].waiting
@@ -295,8 +297,9 @@ class TermCommits:
     def _had_clients_during(self, fault: FaultRecord) -> bool:
         """Return whether replies reached the clients' host during a fault.
 
-        One proof is a commit by Outlast's own test connections during the fault. The other is more commits during
-        the fault than the program had connections: some connection must have got a reply and then committed again.
+        The commits made during the fault can prove this in two ways. Either one came from Outlast's own test
+        connections, or the commits outnumber the program's connections. In the second case, some connection got a reply
+        and then committed again.
         """
         start_ns, end_ns = fault.at_ns + _REPLY_NS, fault.healing_ns or NEVER
         authors = [commit.written.author for commit in self._seen if start_ns < commit.began_ns < end_ns]

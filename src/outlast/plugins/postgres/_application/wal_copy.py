@@ -1,7 +1,7 @@
 """Copies the WAL that a primary writes, before pg_rewind or a checkpoint can remove it.
 
-It reads the files, because a replication connection would count as a standby and would miss the last commits before a
-crash. No file is kept open, so that a fault can unmount a node's disk.
+This module reads the WAL files directly. A replication connection would count as a standby, and would miss the last
+commits before a crash. No file is kept open, so that a fault can unmount a node's disk.
 """
 
 from __future__ import annotations
@@ -118,7 +118,7 @@ class WalCopy:
 
         Args:
             read: Returns the other WAL's page at an LSN.
-            skip_missing: Whether missing pages count as equal, because a checkpoint may have removed them.
+            skip_missing: Whether to skip the pages that the other WAL lacks. A checkpoint may have removed those pages.
         """
         for lsn in range(max(self._base, start - start % PAGE_BYTES), self.end, PAGE_BYTES):
             mine, other = self.page(lsn), read(lsn)

@@ -103,8 +103,8 @@ async def load_data(cluster: Cluster, progress: Progress) -> None:
                 await wait_for(
                     partial(_behind, connection, position), timeout_s, f"{node.name} to replay the data"
                 )
-                # Without a checkpoint, a crash during the drill would replay the whole load, which would count as
-                # downtime.
+                # Without a checkpoint, recovery from a crash during the drill would replay the whole load and inflate
+                # the downtime.
                 await _query(connection, "CHECKPOINT")
     except (psycopg.Error, OSError) as error:
         raise ClusterError(f"cannot load the data: {str(error).strip()}") from error
@@ -263,8 +263,8 @@ class _DataLoader:
                     raw(f"SET LOCAL lock_timeout = '10s'; CREATE ROLE {identifier(role[1])}")
                 )
                 self._added_roles.append(role[1])
-                # Take a throwaway lock, because an open transaction notices a new role only when it acquires a new
-                # lock.
+                # An open transaction refreshes its catalog cache when it acquires a new lock. Take a throwaway lock, so
+                # that the transaction sees the new role.
                 async with connection.transaction(force_rollback=True):
                     await connection.execute("LOCK pg_catalog.pg_ts_template IN ACCESS SHARE MODE")
             else:

@@ -59,8 +59,8 @@ def require_extensions(spec: ClusterSpec, places: Mapping[str, str], supplied: C
 
     Args:
         spec: The cluster.
-        places: For each extension that one of the user's SQL files creates, the file and line of the ``CREATE
-            EXTENSION``. The error message starts with this location.
+        places: The file and line of each ``CREATE EXTENSION`` in the user's SQL files, by extension. The error message
+            starts with this location.
         supplied: Extensions that are not checked, because the user's deployment files install them on the hosts.
     """
     wanted = [name for name in EXTENSIONS.of(spec) if name not in supplied]

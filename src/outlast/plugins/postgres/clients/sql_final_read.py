@@ -43,8 +43,8 @@ _WAITING: Final = """
 SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'
 AND coalesce(xact_start, '-infinity') < (SELECT backend_start FROM pg_stat_activity WHERE pid = pg_backend_pid())
 """
-# Tables that belong to extensions are excluded, because some, such as repmgr, keep writing to them. On an
-# attached cluster, only Outlast's own schema is read.
+# The tables of extensions are excluded, because an extension such as repmgr keeps writing to its tables. On an attached
+# cluster, only Outlast's own schema is read.
 _ALL_TABLES: Final = """
 SELECT c.oid::regclass::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 WHERE relkind = 'r' AND relpersistence = 'p' AND nspname NOT IN ('pg_catalog', 'information_schema')
@@ -109,8 +109,9 @@ class SqlFinalRead:
                 self._patience_s,
                 "pending commits to be confirmed by a synchronous standby",
             )
-            # An asynchronous commit is visible before its WAL is sent, so force a flush if there may be such
-            # commits. A user's program may turn synchronous_commit off by itself.
+            # An asynchronous commit is visible before its WAL is sent, so force a flush if there may be such commits.
+            # The cluster's settings do not rule them out, because a user's program can turn synchronous_commit off in
+            # its own sessions.
             may_lag = (self._compares_all or cluster.spec.clocks) and not isinstance(cluster, ConfinesLoad)
             if may_lag or commits_async(cluster.spec):
                 await connection.execute(FLUSHED_WRITE)
@@ -166,8 +167,8 @@ class SqlFinalRead:
 
     async def _connect(self, node: str) -> Connection:
         cluster = self._cluster
-        # The node may be frozen, so try a login with a short timeout first. The long read timeout below would
-        # also apply to the login.
+        # The node may be frozen, so try a login with a short timeout first. The real connection below uses one long
+        # timeout for both login and reads, so it would hang on a frozen node.
         if node in self._excused:
             await (await cluster.connect(node, timeout_s=scaled(EXCUSED_S))).close()
         return await cluster.connect(node, database=cluster.spec.database, timeout_s=scaled(READ_TIMEOUT_S))

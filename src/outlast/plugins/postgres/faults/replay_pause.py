@@ -1,10 +1,10 @@
 """Fault: a standby keeps receiving WAL but does not replay it, so its data becomes stale.
 
-Patroni resumes a paused replay in its next loop, and the standby then catches up within milliseconds. The fault
-therefore pauses replay and then sends SIGSTOP to the startup process, which holds no locks while it is paused. A
-session repeatedly requests the pause, so that the server keeps reporting it. A promotion or a shutdown ends a real
-pause, so an agent (a helper process on the host) resumes the startup process when either is requested. The session
-and the agent both outlive the Outlast process.
+An ordinary pause is not enough: Patroni resumes replay in its next loop, and the standby catches up within
+milliseconds. The fault therefore pauses replay and then sends SIGSTOP to the startup process, which holds no locks
+while paused. An SQL session keeps requesting the pause, so that the server still reports replay as paused. A promotion
+or a shutdown would end an ordinary pause. To imitate that, an agent (a helper process on the host) resumes the startup
+process when either is requested. The session and the agent both outlive the Outlast process.
 """
 
 from __future__ import annotations
