@@ -25,7 +25,7 @@ ENTRY_POINT_GROUP: Final = "outlast.plugins"
 PartT = TypeVar("PartT")
 
 Listing = Mapping[str, object] | str
-"""How a plugin lists the things of one kind that it adds, such as its faults. Each is called a "part".
+"""A plugin's list of one kind of "part". A part is anything that a plugin adds, such as a fault or a system.
 
 The listing maps each part's name to an object, or to a reference of the form ``"module:attribute"``. A module that
 starts with a dot is relative to the plugin's package. If the object is a class, it is instantiated without
@@ -235,8 +235,8 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
 def missing_members(part: object, base: type) -> list[str]:
     """Return the names of the public members that ``base`` requires and that the object ``part`` lacks.
 
-    ``base`` requires the attributes that it declares without a default. If it is a protocol, it also requires its
-    methods.
+    An attribute is required if ``base`` declares it without a default. If ``base`` is a protocol, its methods are
+    required too.
     """
     required: dict[str, object] = {}
     for declaring in reversed(base.__mro__):

@@ -21,7 +21,10 @@ else:
 
 
 class RegisteredChoice(_Choice):
-    """A choice among names that plugins offer. They are loaded only when the option is given, shown or completed."""
+    """A choice among names that plugins offer.
+
+    The names are loaded only when the option is given, shown or completed.
+    """
 
     def __init__(self, names: Callable[[], Iterable[str]]) -> None:
         self._names = names

@@ -1,7 +1,7 @@
 """Rejects ``heal`` and ``until`` settings of a drill that would have no effect.
 
-The check applies only to drills that are about to run. A stored run whose drill has such a setting can therefore
-still be opened.
+The check applies only to drills that are about to run. Opening a stored run skips the check, so old runs with such a
+setting stay readable.
 """
 
 from __future__ import annotations
@@ -48,7 +48,8 @@ def check_timeline(drill: DrillSpec, document: Document) -> None:
 def with_late_heals_at_end(drill: DrillSpec) -> DrillSpec:
     """Return the drill with ``heal: end`` for each fault that would be healed after the drill ends.
 
-    A drill that was shortened on the command line would otherwise be rejected when it is saved and run as a file.
+    The command line may shorten a drill so that a heal falls after the end. ``check_timeline`` would reject that heal
+    in a saved copy of the drill.
     """
     timeline = (
         replace(entry, heal="end") if _heals_late(entry, drill) else entry for entry in drill.timeline

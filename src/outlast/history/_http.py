@@ -21,9 +21,9 @@ TIMEOUT: Final = "timeout"
 """The error of a request that was not answered in time."""
 STREAK_MIN: Final = 10
 _STEADY_STREAK: Final = 50
-"""The number of consecutive successes that shows that a URL is answering steadily.
+"""A URL counts as answering steadily after this many consecutive successes.
 
-For example, a service that fails one request in eight reaches such a streak only about once in 800 tries.
+Such a streak is unlikely by chance: a service that fails one request in eight reaches it about once in 800 tries.
 """
 _STEADY_NS: Final = 10 * NS_PER_S
 """How long a streak of at least ``STREAK_MIN`` successes must last to count as steady at a low request rate."""
@@ -40,9 +40,9 @@ def requests_to(ops: Ops, workload: str, key: int) -> I64:
 
 
 def finished(ops: Ops, requests: I64) -> I64:
-    """Return the leading requests, up to the first that is still pending or was pending when the workload ended.
+    """Return the requests before the first one that is still pending or was pending when the workload ended.
 
-    The later requests would be a biased sample, because successes complete sooner than timeouts.
+    Successes complete sooner than timeouts, so the later requests that have completed would overstate the success rate.
     """
     is_waiting = (ops.complete_ns[requests] == NEVER) | ops.error_is(ABANDONED)[requests]
     return requests[: int(np.argmax(is_waiting))] if is_waiting.any() else requests

@@ -1,8 +1,8 @@
-"""Finds the node names of servers that a workload's client process (a worker) knew only by their start time.
+"""Translates a server's start time to the name of its node.
 
-If each node has a connection pooler, every server reports the same local address. A worker then records ``@``
-followed by the server's start time, and the process that runs the drill records which node had that start
-time.
+If each node has a connection pooler, every server reports the same local address. A workload's client process (a
+worker) then identifies a server as ``@`` followed by the server's start time. The process that runs the drill records
+which node had that start time.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The log of what a logical replication consumer received.
 
-The consumer appends one JSON object per line, so no complete line is lost if it is killed.
+The consumer appends one JSON object per line, so killing the consumer loses no complete line.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Turns dataclasses into JSON documents and back. Stored runs and every report's ``--json`` go through here."""
+"""Turns dataclasses into JSON documents and back. Stored runs and reports use these conversions."""
 
 from __future__ import annotations
 

@@ -193,7 +193,7 @@ class Said:
 
 @dataclass(frozen=True, slots=True)
 class NodeContent:
-    """The hash and row count of each table on one node at the end of a run, at an LSN that the node had replayed."""
+    """The hash and row count of each table on one node at the end of a run. The node had replayed up to ``lsn``."""
 
     node: str
     lsn: int

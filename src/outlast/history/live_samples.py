@@ -1,6 +1,6 @@
 """Stores a run's recent status samples, as about one JSON line per second.
 
-With them, the live web page can also chart the time before the user opened it.
+The live web page uses the samples to chart the time before the user opened the page.
 """
 
 from __future__ import annotations
@@ -54,8 +54,8 @@ class SampleWriter:
 def read_samples(folder: Path, lab: str, since_ms: int) -> list[tuple[int, Live]]:
     """Return a run's samples since ``since_ms``, as (wall-clock time in ms, sample), oldest first.
 
-    The result is [] if the run was not on ``lab``. Lines that cannot be read are skipped. The file stores no
-    faults, so the run's current list of faults is added to the last sample that was taken while the workload ran.
+    The result is [] if the run was not on ``lab``. Lines that cannot be read are skipped. The file stores no faults.
+    The last sample of the ``load`` phase gets the run's current list of faults, and the other samples have none.
     """
     path = folder / SAMPLES_FILE
     try:

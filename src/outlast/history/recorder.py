@@ -211,7 +211,7 @@ class Recorder:
         if not self._failed:
             self._seal()
             self._writer.close()
-        # Closing the file retries the failed write, so ignore that error.
+        # If an earlier write failed, closing the file retries that write. Ignore the repeated error.
         with suppress(OSError) if self._failed else nullcontext():
             self._sink.close()
         os.close(self._names_fd)

@@ -1,7 +1,7 @@
 """Interfaces of clusters on "sealed" hosts: sandboxed lab hosts that run the user's deployment files.
 
-On such a host, a service manager starts the programs, and not Outlast. Faults and commands therefore control the
-programs through these methods.
+Outlast does not start the programs on such a host; the host's service manager does. Faults and commands therefore
+control the programs through these methods.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ ENTRY_PORT: Final = "entry point/"
 SHUTDOWN_S: Final = 300.0
 """The longest wait for a host's services to stop, in seconds.
 
-It is generous, because each service has its own stop timeout.
+Each service has its own stop timeout. This limit is generous, so that those timeouts normally expire first.
 """
 
 
@@ -58,7 +58,7 @@ class HasSealedHosts(HasEntryHost, Protocol):
         ...
 
     async def host_pids(self, node: str, pids: Collection[int]) -> list[int]:
-        """Translate pids as a node's server reports them to the pids that ``Host.signal`` expects."""
+        """Translate the pids that a node's server reports into the pids that ``Host.signal`` expects."""
         ...
 
     async def dcs_leader(self) -> str | None:

@@ -1,4 +1,4 @@
-"""The capability of a cluster whose DCS can be tested as a cluster in its own right."""
+"""The interface of a cluster whose DCS runs on dedicated hosts, and so can be tested as a separate cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Values that a command and the lab that it starts exchange during startup, and that are not in the cluster spec."""
+"""Values that pass between a command and a starting lab, but are not part of the cluster spec."""
 
 from __future__ import annotations
 

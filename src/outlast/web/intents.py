@@ -165,7 +165,7 @@ def drill_intent(
 
 
 def fault_documents(lab: str) -> list[dict[str, JSON]]:
-    """Describe every fault: its parameters, its default target, and whether a lab supports it or why not."""
+    """Describe each fault's parameters and default target. If the lab does not support a fault, give the reason."""
     cluster = lookup.attach(lab, lookup.LOOK)
     return [_fault_document(adapted(kind, cluster), cluster) for kind in faults()]
 

@@ -1,4 +1,4 @@
-"""Matches the patterns of a rule in ``causes.yaml`` against the logs from the time of a problem, such as an outage."""
+"""Matches the patterns of a ``causes.yaml`` rule against the lines logged around a problem, such as an outage."""
 
 from __future__ import annotations
 
@@ -41,9 +41,10 @@ class LogSearch:
     def matched(
         self, when: Sequence[LinePattern], unless: Sequence[LinePattern]
     ) -> tuple[list[Said], dict[str, str]] | None:
-        """Return a matching log line for each pattern of ``when``, and the values for the rule's message templates.
+        """Return one matching log line for each pattern of ``when``, together with template values.
 
-        The result is None if a pattern of ``when`` does not match, or one of ``unless`` does.
+        The values fill the placeholders in the rule's messages. The result is None if a pattern of ``when`` does not
+        match, or if a pattern of ``unless`` matches.
         """
         values = {
             "node": self.symptom.node,
@@ -81,10 +82,12 @@ class LogSearch:
     def waited_s(self, rule: CauseRule) -> float:
         """Return how long the clients waited because of this rule's cause, in seconds.
 
-        Each of the rule's patterns that has ``timer`` set contributes its earliest matching line. The result is the
-        longest time for which one of those lines repeated, or its fault lasted, within the symptom's period. For an
-        outage, a match that continued well after the outage ended is ignored, because the clients evidently were
-        not waiting for it to end.
+        Each pattern that has ``timer`` set contributes its earliest matching line. A line spans the time during which
+        it repeated. A line that describes a fault spans the fault's duration. The result is the longest span, clipped
+        to the symptom's period.
+
+        For an outage, a span that ends well after the outage is ignored. The clients recovered during that span, so
+        they were not waiting for its end.
         """
         symptom = self.symptom
         lines = [found[0] for pattern in rule.patterns if pattern.timer and (found := self._first(pattern))]
@@ -159,7 +162,7 @@ class LogSearch:
 
 
 def _simultaneous(lines: Sequence[Said], nodes: frozenset[str]) -> Iterator[Said]:
-    """Yield one log line for each period in which all of ``nodes`` were repeatedly logging at the same time.
+    """Yield one log line for each period in which every one of ``nodes`` kept repeating a message.
 
     Each of ``lines`` stands for a message that one node repeated from ``at_ns`` to ``last_ns``.
     """

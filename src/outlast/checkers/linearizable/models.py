@@ -1,11 +1,11 @@
 """Sequential specifications, which define how each object behaves without concurrency.
 
 A model is a pure function: ``step(state, call)`` returns the next state, or None if the call is illegal in
-that state. None is also a legal state, so the next state is wrapped in a tuple, ``(state,)``. States and
-calls are hashable.
+that state. A state can itself be None, so ``step`` wraps the next state in a tuple, ``(state,)``. States and calls
+are hashable.
 
 For a mutex with owners, an operation's value identifies its caller. If the value is a map, its ``client`` entry is
-used instead. If that gives no caller, the process that ran the operation is the caller.
+used instead. If the value or the entry is None, the caller is the process that ran the operation.
 
 Sources: knossos.model for register, cas-register, mutex and multi-register (in which a read of nil is a read
 of an unknown value); Porcupine's etcd and kv models; Herlihy and Wing (TOPLAS 1990) for the FIFO queue;

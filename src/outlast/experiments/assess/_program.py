@@ -35,9 +35,10 @@ _OF_THE_CLUSTER: Final = ("recovery", "rejoin", "still_works", "replicas_equal")
 
 
 def program_experiment(failure: ProgramFailure, rto_s: float | None) -> Experiment:
-    """Return the experiment (a drill, its cluster and its limits) that tests the user's program under a failure.
+    """Return the experiment that tests the user's program under a failure.
 
-    Raises ConfigError or UnavailableError if a lab cannot run it.
+    An experiment consists of a drill, a cluster and limits. Raises ConfigError or UnavailableError if a lab cannot
+    run the experiment.
     """
     experiment = experiment_of(failure.mode, failure.spec, rto_s)
     drill, limit_s = experiment.drill, experiment.outage_limit_s + failure.commit_wait_s
@@ -45,8 +46,8 @@ def program_experiment(failure: ProgramFailure, rto_s: float | None) -> Experime
     # the duration must cover the outage limit.
     is_held = drill.unaided and any(entry.fault for entry in drill.timeline)
     duration_s = drill.timeline[0].at_s + (experiment.model_s if is_held else limit_s + _PAST_LIMIT_S)
-    # Set no limit on lost writes: the default already allows none, and an explicit limit would leave a read-only
-    # program without a verdict.
+    # Set no limit on lost writes, because the default already allows none. An explicit limit requires commits to
+    # measure, so a read-only program would get no verdict.
     drill = replace(drill, checks={"outage_s": limit_s}, duration_s=duration_s)
     return replace(experiment, drill=drill, outage_limit_s=limit_s, _program=failure)
 
@@ -146,9 +147,9 @@ def _sightings(
 
 
 def _of_cluster(sighting: Sighting, check: Document, report: Document) -> Sighting:
-    """Adapt a finding for which no cause was found in the user's program.
+    """Replace the advice of a finding for which no cause was found in the user's program.
 
-    Its advice is replaced, because an assessment of a program does not propose cluster settings.
+    The usual advice is about cluster settings, which an assessment of a program does not propose.
     """
     down_s = report.get("connect_outage_s") or 0.0
     if _kind(check) is FindingKind.SLOW_RECOVERY and down_s > check["limit"]:

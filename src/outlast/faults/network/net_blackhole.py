@@ -1,8 +1,7 @@
 """A black hole: TCP connections still open, but the data on them is dropped.
 
-By default, only the data that the target sends is dropped. Handshakes and pure ACKs pass, so the target
-appears alive to a peer's kernel but dead to its application. Only an application-level timeout detects this
-state.
+By default, only the data that the target sends is dropped. Handshakes and pure ACKs pass, so a peer's kernel sees a
+live connection, while the peer's application receives nothing. Only an application-level timeout detects this state.
 """
 
 from __future__ import annotations
@@ -39,9 +38,10 @@ class NetBlackhole(LinkFault):
         return CUT
 
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
-        """Verify the fault by connecting from the link's destination to its source, whose replies should be dropped.
+        """Verify the fault by connecting from the link's destination to the link's source.
 
-        The fault has taken effect if the handshake succeeds and no response arrives.
+        The fault should drop the source's replies. It has taken effect if the handshake succeeds and no response
+        arrives.
         """
         conversation = await cluster.lab.net.converse(
             link.destination, link.source, patience_ms=_PATIENCE_MS, port=link.port

@@ -3,9 +3,9 @@
 Each record is a letter followed by big-endian numbers of eight bytes each:
 
     S id                    A transaction begins.
-    W write key value       It writes. The number ``write`` identifies this write uniquely.
-    R txn write key value   It reads the value from that write of that transaction.
-    C id                    It commits.
+    W write key value       The transaction writes. The number ``write`` identifies this write uniquely.
+    R txn write key value   The transaction reads. ``txn`` and ``write`` identify the write that it saw.
+    C id                    The transaction commits.
 
 A transaction that began and did not end may have committed. Two special write numbers mean that a read saw
 the initial state. Cobra can be configured to add timestamps, which this reader does not support. Source:

@@ -3,10 +3,10 @@
 This agent runs in a separate container, in the machine's PID namespace. Only from there can a container's PID 1 be
 killed as a crash would kill it. ``docker kill`` cannot be used, because it turns the restart policy off.
 
-Each request is served by a fork, whose working directory is the /proc entry of the container's first process.
-An open /proc directory keeps referring to the same process, even if the pid is reused. The functions access
-the container only through that directory, after checking that the process's control group belongs to the
-requested container.
+A forked child serves each request. The child changes directory to the /proc entry of the container's first process,
+and checks that this process is in the requested container's control group. The child then accesses the container only
+through that directory. This is safe because an open /proc directory keeps referring to the same process, even if the
+pid is reused.
 """
 
 from __future__ import annotations
@@ -80,7 +80,7 @@ def filter_packets(_container: str, batches: list[str]) -> None:
     for batch in batches:
         with Netlink() as kernel:
             kernel.socket.send(bytes.fromhex(batch))
-            # The first reply is either an error or the acknowledgement of the last message.
+            # One reply is enough: it is either an error or the acknowledgement of the batch's last message.
             if code := -int.from_bytes(kernel.socket.recv(65536)[16:20], sys.byteorder, signed=True):
                 raise OSError(f"nftables: {os.strerror(code)}")
 

@@ -249,7 +249,7 @@ def skip_reason(service: HostService) -> str:
 
 
 def configured_services(host: StackHost, without: Collection[str] = ()) -> list[HostService]:
-    """Return the enabled services that have a unit, and the services that their ``Wants`` and ``Requires`` name."""
+    """Return the enabled services that have a unit, plus the services that they pull in with Wants or Requires."""
     services, names = list[HostService](), enabled_units(host.files, host.text)
     for stated in names:  # The list grows during the loop.
         name = real_name(stated, host.files, host.text)
@@ -277,7 +277,7 @@ def configured_services(host: StackHost, without: Collection[str] = ()) -> list[
 
 
 def haproxy_arguments(unit: Unit, argv: list[str]) -> list[str]:
-    """Return the configuration paths on HAProxy's command line in a unit, even if the command is inside ``sh -c``."""
+    """Return the configuration paths that a unit passes to HAProxy, even if the command is inside ``sh -c``."""
     words = [part for word in argv for part in split(word)]
     return config_arguments(words, unit.get("WorkingDirectory", "/").lstrip("-"))
 

@@ -23,7 +23,7 @@ from outlast.sdk import ClusterSpec, FailureMode, UntestedItem
 class StackFailures(FailureCatalog):
     """The failures to test in a lab that runs the user's deployment files as written.
 
-    To the common failures, it adds those of Patroni, the DCS, the proxies and the proxies' hosts.
+    The catalog has the common failures, plus failures of Patroni, the DCS, the proxies and the proxies' hosts.
     """
 
     def __init__(self, spec: ClusterSpec) -> None:
@@ -105,10 +105,12 @@ class StackFailures(FailureCatalog):
         if self._has_patroni:
             return True
         if name == STALE_NODE and self._facts["manager"] == "repmgr":
-            # Unless PostgreSQL starts at boot, an administrator decides which node starts.
+            # This drill needs a stale node to start by itself. Unless PostgreSQL starts at boot, an administrator
+            # decides which node starts.
             return postgres_starts_at_boot(stack_of(self.spec))
         if len(self._circumstances.vrrp_hosts) > 1 and name == "network-flaps":
-            # This drill isolates a standby, and only a DCS keeps an isolated standby from promoting itself.
+            # With several keepalived hosts, this drill isolates one of them instead of the primary. That host may be
+            # a standby, and without a DCS an isolated standby could promote itself.
             return False
         return self._manager_catalog._supports(name.removeprefix("primary-"))
 
@@ -122,8 +124,8 @@ class StackFailures(FailureCatalog):
     def partition_heal(self) -> float | str:
         """Return when to heal a partition of the primary.
 
-        With Patroni, the partition can last until after the failover, because the isolated primary is demoted
-        before another node is promoted.
+        The base class extends the partition, so that clients can write to two primaries. Patroni demotes the isolated
+        primary before it promotes another node, so the partition can end once the failover is done.
         """
         return "after_failover" if self._has_patroni else super().partition_heal()
 
@@ -163,8 +165,11 @@ class StackFailures(FailureCatalog):
     def of_manager(self) -> Iterator[FailureMode]:
         """Yield the failures in which the DCS loses its quorum, or a host with supporting services is lost.
 
-        Those hosts are a dedicated DCS host, the standbys that run a program that the primary's host does not, and
-        the hosts of other services such as proxies.
+        Such a host is one of these:
+
+        - A dedicated DCS host.
+        - A standby's host, if it runs a program that the primary's host lacks.
+        - The host of another service, such as a proxy.
         """
         if self.spec.dcs or self._uses_raft:
             down_s = self._loop_s + self._retry_s + BRIEF_S

@@ -18,7 +18,10 @@ from outlast.plugins._stack.roots import included_directories
 from outlast.sdk import UnavailableError
 
 CONFIG_FILES: Final = "/etc/outlast/config-files"
-"""The directory that keeps the user's ``config_dir`` files during the bootstrap, which would change or reject them."""
+"""Where the user's ``config_dir`` files are kept during Patroni's bootstrap.
+
+The bootstrap would change or reject these files if they stayed in place.
+"""
 _CREATED: Final = (
     "postgresql.base.conf",
     "pg_hba.conf",
@@ -38,8 +41,8 @@ def hold_back(stack: Stack) -> None:
     """
     for patroni in running(stack, "patroni"):
         host = patroni.host
-        # Give the host a copy of Patroni's dynamic settings (``patronictl show-config``). The lab creates the
-        # certificates and directories that a host's files name, and these settings may name some.
+        # Patroni's dynamic settings (``patronictl show-config``) may refer to certificates and directories. The lab
+        # creates those only if a file on the host mentions them, so copy the settings to the host.
         if stack.live_settings:
             host.supply(f"/etc/outlast/{LIVE_SETTINGS}", stack.live_settings.text)
         list_units(

@@ -1,6 +1,6 @@
 """A script that uncordons a Kubernetes node. Outlast's cleanup process (the janitor) runs it if Outlast dies.
 
-It is a script because a single kubectl call cannot check that Outlast set the cordon before lifting it.
+The script first checks that Outlast set the cordon. A single kubectl call cannot both check and uncordon.
 """
 
 from __future__ import annotations

@@ -144,7 +144,7 @@ class KubernetesCluster(AttachedCluster):
         return self.link.held(self._needs)
 
     async def make_way(self, targets: Sequence[str]) -> None:
-        """Move the relay pod off the Kubernetes nodes on which ``targets`` run, so that a fault there spares it.
+        """Move the relay pod off the Kubernetes nodes of ``targets``, so that a fault there does not hit the relay.
 
         Nothing is moved if all database pods run on those nodes. If the move fails, a warning is logged.
         """
@@ -299,9 +299,10 @@ class KubernetesCluster(AttachedCluster):
         return await watch.collect(since_ns) if (watch := WATCHES.get(self.lab.folder)) else CollectedLogs()
 
     def guarded_by_janitor(self) -> contextlib.AbstractAsyncContextManager[None]:
-        """Return a context manager that ensures that the workload's schema is dropped if this process dies inside it.
+        """Return a context manager that guards against leaving the workload's schema behind.
 
-        The schema is then dropped by the janitor, a helper process that outlives Outlast.
+        If this process dies inside the ``with`` block, the janitor drops the schema. The janitor is a helper process
+        that outlives Outlast.
         """
         from outlast.plugins.kubernetes.schema_janitor import schema_guarded
 

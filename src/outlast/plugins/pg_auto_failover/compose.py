@@ -79,7 +79,8 @@ def _settings_script(spec: ClusterSpec) -> str:
     commands = [f"pg_autoctl config set {key} {value}" for key, value in keeper.time_out_words(spec)]
     if commands:
         commands.append("pg_autoctl reload")
-    # The monitor raises number-sync-standbys to 1 when a third quorum member registers, so set the wanted value.
+    # The monitor raises number-sync-standbys to 1 when a third quorum member registers. Override that with the
+    # cluster's own value.
     if len(settings.voters(spec)) > 2:
         commands.append(
             f"pg_autoctl set formation number-sync-standbys {settings.number_sync_standbys(spec)}"

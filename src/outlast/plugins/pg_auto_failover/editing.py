@@ -31,8 +31,9 @@ class AutoctlEditor(ConfigEditor):
                 f"On the monitor, run: {command}" for command in (*commands, "SELECT pg_reload_conf();")
             ]
         if commands := [f"pg_autoctl config set timeout.{k} {v};" for k, v in own if k in KEEPER_DEFAULTS]:
-            # An isolated primary must demote itself before the monitor replaces it. To keep that true between
-            # the steps, change the keepers first if their timeout gets shorter, and last otherwise.
+            # An isolated primary must demote itself before the monitor replaces it, even halfway through these steps.
+            # So change the nodes before the monitor if network_partition_timeout gets shorter, and after the monitor
+            # otherwise.
             old_s, new_s = (
                 settings.pace(spec)["network_partition_timeout"] for spec in (change.before, change.after)
             )

@@ -57,10 +57,10 @@ class BalancerProcess:
     async def pcp_listener(self) -> int | None:
         """Return the PID of the process that accepts PCP (Pgpool-II's admin protocol) connections, or None.
 
-        This reads /proc, so it works only if it is called on the host that runs this Pgpool-II.
+        Call this only on the host that runs this Pgpool-II, because the method reads /proc.
         """
-        # Take the first match. A worker that the listener has just forked briefly has the same process title, but
-        # it comes later in the list.
+        # Take the first match. A newly forked worker has the listener's process title for a moment, but the worker
+        # comes later in the list.
         return next((pid for pid in await self.pids() if b"PCP: wait for connection" in _title(pid)), None)
 
     async def start(self, conf: str = settings.CONF) -> None:

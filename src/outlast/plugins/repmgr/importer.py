@@ -30,8 +30,8 @@ _PLAIN_COMMAND: Final = (r"([\w./-]*/)?repmgr(OPTION)* {}(OPTION)*").replace(
 )
 """Matches a promote or follow command that is equivalent to the lab's command. ``{}`` stands for the action.
 
-Such a command runs only repmgr, with options only for the configuration file, logging and the upstream node
-id.
+Such a command is a single call of repmgr. It may have options for the configuration file, logging and the upstream
+node id, but no others.
 """
 _ADDRESSING: Final = (
     "host",
@@ -218,8 +218,8 @@ def _take_connection(draft: pg.Draft, options: Mapping[str, str], at: At) -> Non
     kept = " ".join(f"{name}={options[name]}" for name in settings.CONNECTION_MAXIMA if name in options)
     if kept:
         draft.take(at, ("repmgr", "conninfo"), kept)
-    # The lab adds its own connection timeouts unless ``conninfo`` is set, but it must not add timeouts that the
-    # user's file lacks. So default ``conninfo`` to keepalives=1, which is libpq's default and changes nothing else.
+    # The lab must not add connection timeouts that the user's file lacks, but it adds them if ``conninfo`` is unset.
+    # Setting ``conninfo`` to keepalives=1 prevents that. The value is libpq's default, so it has no other effect.
     draft.default(("repmgr", "conninfo"), "keepalives=1", "libpq's default")
     draft.expect_same(at, ("repmgr", "login"), [options.get(name) for name in ("user", "dbname", "password")])
     for name in sorted(options.keys() - {*settings.CONNECTION_MAXIMA, *_ADDRESSING}):

@@ -92,7 +92,8 @@ class RepmgrMember:
 
         Try pg_rewind first, and clone the primary if that fails. Return True if the member had to be cloned.
         """
-        await self.stop("immediate")  # a fast shutdown would acknowledge unreplicated commits
+        # A fast shutdown would release the commits that wait for a standby, and so acknowledge unreplicated commits.
+        await self.stop("immediate")
         (self.server.data / "postmaster.pid").unlink(missing_ok=True)
         await self._wait_until_registered(primary)
         # Before PostgreSQL 16, pg_rewind sees a promotion only after the next checkpoint.

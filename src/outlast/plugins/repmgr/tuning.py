@@ -14,7 +14,8 @@ def _rule(spec: ClusterSpec) -> tuple[float, float]:
     A stall shorter than the first bound causes no failover, and a stall longer than the second always does.
 
     To cause a failover, a stall must outlast a ping and every reconnection attempt, each of which waits for
-    ``connect_timeout``.
+    ``connect_timeout``. The first bound counts only the reconnection attempts. The second adds the wait for the next
+    ping and that ping's timeout.
     """
     look_s, attempts, pause_s = settings.timing(spec).values()
     connect_s = settings.connect_timeout_s(spec)

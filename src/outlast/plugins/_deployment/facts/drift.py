@@ -1,6 +1,6 @@
 """Checks that the standbys and the proxies are set up to match the primary.
 
-Otherwise a mistake on a standby would stay hidden until that standby is promoted.
+Without these checks, a mistake on a standby would stay hidden until that standby is promoted.
 """
 
 from __future__ import annotations
@@ -76,8 +76,10 @@ def _membership(host: ObservedHost, server: ServerFact, primary: ObservedHost) -
 def _synchronous_standbys(primary: ObservedHost, server: ServerFact) -> Iterator[FactProblem]:
     """Yield a problem if a standby can confirm commits although the DCS does not list it as synchronous.
 
-    Patroni promotes one of the listed standbys, and that standby could lack the commits that an unlisted one
-    confirmed. A name that two connected standbys share is reported too, if that name can confirm commits.
+    Patroni promotes only a listed standby. If an unlisted standby confirms a commit, the promoted standby may lack
+    that commit.
+
+    Also yield a problem if two connected standbys share a name under which they can confirm commits.
     """
     if primary.manager is None or not primary.manager.sync_members:
         return
@@ -96,8 +98,8 @@ def _synchronous_standbys(primary: ObservedHost, server: ServerFact) -> Iterator
 def _location(primary: ObservedHost) -> Iterator[FactProblem]:
     """Yield a problem if the primary is the only repmgr node in its location.
 
-    repmgrd promotes a standby only if it sees a node in the primary's location. Source: do_election in
-    repmgrd.
+    repmgrd promotes a standby only if it sees a node in the primary's location. Once a lone primary fails, no such
+    node is left. Source: do_election in repmgrd.
     """
     locations = primary.manager.locations if primary.manager else {}
     own = locations.get(primary.member_name)
@@ -153,8 +155,8 @@ def _client_rules(
     """Find the clients that the primary's pg_hba.conf admits, and a standby's does not."""
     if not server.hba or server.hba == primary.hba:
         return
-    # Skip the rules for the nodes' own addresses. They may rightly differ, because a node need not list itself.
-    # Outlast tests logins between the nodes by trying them instead.
+    # The loop skips the rules for the nodes' own addresses. A node need not list itself, so those rules may differ
+    # between nodes. A separate check tries the logins between the nodes.
     between_nodes = {f"{address}/32" for host in hosts for address in host.own_addresses}
     clients = [*primary.client_addresses, *(["127.0.0.1"] if standby.runs("pgbouncer") else [])]
     primary_rules, standby_rules = list(map(_rule_of, primary.hba)), list(map(_rule_of, server.hba))
@@ -176,7 +178,8 @@ def _lapsed_logins(
 ) -> Iterator[FactProblem]:
     """Yield a problem for each role that has open sessions, but could not log in again after a failover.
 
-    Also report each node whose pooler has an outdated password for such a session's role.
+    Also report each node whose pooler has an outdated password for a role that is in use. This covers the roles that
+    log in with a password from the primary's own host.
     """
     with_password = {session.role for session in server.sessions if _needs_password(server, session)}
     reasons = {}

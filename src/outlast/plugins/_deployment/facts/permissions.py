@@ -194,8 +194,8 @@ def _shown(call: ProgramCall) -> str:
 def _about_call(call: ProgramCall, needed_by: str, run: str, *, is_in_script: bool) -> Iterator[_Question]:
     """Yield the access checks for a program call.
 
-    A command name without a path is not checked inside a script, where it may be a shell function or depend
-    on a PATH that the script sets.
+    If a script calls a command without a path, the command is not checked. It may be a shell function, or depend on a
+    PATH that the script sets.
     """
     is_path = call.program.startswith("/")
     if posixpath.basename(call.program) == "repmgr":
@@ -221,8 +221,8 @@ def _about_ssh(call: ProgramCall, needed_by: str, code: str) -> Iterator[_Questi
         yield _Question("ssh", "ssh", needed_by)
     if not re.search(r"(?i)StrictHostKeyChecking|KnownHostsFile|ssh-keyscan| -F ", code):
         yield _Question("known_hosts", "ssh", needed_by)
-    # ssh runs this program on another node. Check it on this host instead, because the other nodes have the same
-    # script, and theirs will run the program here.
+    # ssh runs this program on another node, but the check runs on this host. The other nodes have the same script, so
+    # they will run the program on this host.
     if name == "ssh" and (program := remote_program(call)):
         yield _Question("remote", program, needed_by)
 
@@ -256,7 +256,7 @@ async def _ask(host: LiveHost, service: LiveService, questions: list[_Question])
 
 
 def _as_script_user(keepalived: LiveService) -> tuple[LiveService, str]:
-    """Return the service as the user that runs keepalived's scripts, and the name of the access check for them.
+    """Return a copy of the service that acts as keepalived's script user, and the name of the check for scripts.
 
     The check is "secure" if ``enable_script_security`` is on and the scripts run as root, and otherwise "run".
     """
@@ -347,7 +347,8 @@ def _archives(command: str) -> Iterator[_Question]:
 def _logs(service: LiveService, server_settings: Mapping[str, str]) -> Iterator[_Question]:
     """Yield the write check for a service's log.
 
-    A program exits if it cannot open its log. repmgr's promote command uses the same log, so it would fail too.
+    These programs exit if they cannot open their log. repmgr's promote command writes to repmgrd's log, so a
+    promotion would fail too.
     """
     program = service.fact.program
     if program == "postgres" and server_settings.get("logging_collector") == "on":

@@ -82,7 +82,8 @@ class ManifestResource:
     def data(self) -> dict[str, Any]:
         """The resource's content as JSON data.
 
-        YAML aliases share objects, so make a deep copy with a JSON round trip before changing the result.
+        A YAML alias and its anchor share one object, so changing one would change both. Before you change the result,
+        copy it with a JSON round trip, which separates them.
         """
         return dict(self._root.value)
 
@@ -264,7 +265,7 @@ def _plain_value(text: str) -> JsonValue:
 
 
 def with_resource_values(text: str, resource: ManifestResource, values: Mapping[Path, JsonValue]) -> str:
-    """Return a file's text with values of one resource set. Every other character stays as it is.
+    """Set values in one resource, and return the file's new text. Every other character stays as it is.
 
     Args:
         text: The text from which the resource was read.

@@ -151,7 +151,7 @@ class HaproxyBackend:
 
     @property
     def time_to_drop_primary_s(self) -> float:
-        """How long a read backend may keep using a standby after its promotion, or 0 if it accepts the primary."""
+        """How long a read backend may keep using a promoted standby, or 0 if the backend also accepts the primary."""
         if self.section.endpoint.startswith("read-only"):
             return 0
         return max(CheckTiming.of(server).time_to_mark_down_s for server in self.servers)

@@ -71,7 +71,10 @@ def effective_timing(asked: Mapping[str, int]) -> dict[str, int]:
 
 
 def accepts_parameter(name: str, value: object) -> bool:
-    """Return whether Patroni passes a parameter from the DCS to PostgreSQL. Otherwise it uses its default."""
+    """Return whether Patroni passes a parameter from the DCS to PostgreSQL.
+
+    If Patroni rejects the parameter, it uses its own default instead.
+    """
     if name in LEAST_PARAMETERS:
         number = parse_int(value, "MB" if name == "wal_keep_size" else "")
         return number is not None and number >= LEAST_PARAMETERS[name]

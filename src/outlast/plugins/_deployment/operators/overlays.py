@@ -1,4 +1,4 @@
-"""Finds the kustomizations of Kustomize, Flux and Argo CD that deploy a file, and what they may change in it."""
+"""Finds the kustomizations (Kustomize, Flux, Argo CD) that deploy a file, and the changes that they may make."""
 
 from __future__ import annotations
 
@@ -115,7 +115,7 @@ class OverlayGraph:
     def _is_used_by(self, component: _Overlay, overlays: list[_Overlay]) -> bool:
         """Return whether one of ``overlays`` may include a Kustomize component.
 
-        If no overlay is known to include the component, any of them is assumed to.
+        The result is also True if no overlay is known to include the component.
         """
         users = [component]
         for user in users:  # The list grows during the loop.

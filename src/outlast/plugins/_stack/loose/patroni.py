@@ -111,7 +111,7 @@ def _is_for_one_node(setter: LooseFile) -> bool:
 def _with_variables(site: LooseSite) -> list[LooseFile]:
     """Return Patroni's configuration file for each node, combined with its ``PATRONI_*`` variables.
 
-    All nodes may share one patroni.yml, and each have their own unit or environment file.
+    The nodes may share one patroni.yml, while each node has its own unit or environment file.
     """
     files = site.of("patroni")
     setters = [file for file in site.of("unit", "") if file.patroni_variables]

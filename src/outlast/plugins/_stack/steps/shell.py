@@ -26,7 +26,7 @@ wait_for() {{
 def host_steps(text: str, commands: Mapping[str, Iterable[str]], *, is_tested: bool = False) -> list[str]:
     """Return one step for each group of hosts that have the same command.
 
-    A command runs in a subshell, so that a failure stops it without closing the shell that it was pasted into.
+    Each command runs in a subshell, so that ``set -e`` stops the command without closing the user's shell.
 
     Args:
         text: The description of the step.

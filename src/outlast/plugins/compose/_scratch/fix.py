@@ -182,5 +182,5 @@ def _differs_only_in_bootstrap(path: Path, text: str) -> bool:
 
 
 def _words(line: str) -> tuple[str, ...]:
-    """Return a line's words, for a comparison that ignores quoting and indentation, which an entrypoint may change."""
+    """Return a line's words. Quoting and indentation are dropped, because an entrypoint may change them."""
     return tuple(re.findall(r"\w+", line))

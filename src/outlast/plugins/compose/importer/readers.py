@@ -12,7 +12,7 @@ from outlast.plugins.postgres.importers.draft import Draft, DraftNode
 from outlast.registry import Registry
 
 MANAGED: Final = 8
-"""The ``ContainerRole.strength`` from which a container is certain to run a cluster manager.
+"""A container whose ``ContainerRole.strength`` is at least this value certainly runs a cluster manager.
 
 A container gets at least this strength if it has the manager's program, variables or configuration file. It then
 counts as a cluster even if it is the only node.

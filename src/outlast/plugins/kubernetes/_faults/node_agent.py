@@ -51,7 +51,7 @@ def _manifest(name: str, relay: RelayPlan, machine: str) -> dict[str, Any]:
     spec = pod["spec"]
     del spec["affinity"]
     spec |= {"nodeName": machine, "hostNetwork": True, "tolerations": [{"operator": "Exists"}]}
-    spec["securityContext"] |= {"runAsNonRoot": False, "runAsUser": 0}  # only root keeps NET_ADMIN
+    spec["securityContext"] |= {"runAsNonRoot": False, "runAsUser": 0}  # NET_ADMIN works only for root
     spec["containers"][0]["securityContext"]["capabilities"]["add"] = ["NET_ADMIN"]
     return pod
 

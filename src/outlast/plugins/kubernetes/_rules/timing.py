@@ -129,7 +129,7 @@ def check_failover_delay(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_shutdown_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report a smart shutdown (180 s by default) that makes deleting the primary's pod exceed the RTO.
+    """Report that deleting the primary's pod can exceed the RTO because of the smart shutdown (180 s by default).
 
     The downtime is the shutdown time plus the failover time. The waits for detecting a lost node are left out of
     the failover time, because the node stays up when a pod is deleted.
@@ -175,7 +175,7 @@ def check_shutdown_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
 )
 @ManifestCheck
 def check_stall_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report that the wait for a primary that is slow to stop or to recover can exceed the RTO.
+    """Report that the operator can wait longer than the RTO for the primary to stop or to recover.
 
     The default waits are long, because they favour durability over availability.
     """

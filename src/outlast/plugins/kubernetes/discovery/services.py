@@ -22,7 +22,7 @@ async def choose_service(kubectl: Kubectl, layout: Layout, pod: Pod, stated: str
     """Return the name and port of the primary's Service. The name is "" if there is no such Service.
 
     ``stated`` is the value of ``--service``: None to choose automatically, "" to use no Service, or NAME[:PORT].
-    Raises ConfigError if the Service that it names cannot be used.
+    Raises ConfigError if ``stated`` names a Service that cannot be used.
     """
     if stated == "":
         return "", layout.port
@@ -32,7 +32,8 @@ async def choose_service(kubectl: Kubectl, layout: Layout, pod: Pod, stated: str
     usual = [name for name in layout.services if name in services]
     for name in (*usual, *services):
         service = services[name]
-        # Match a Service without a selector by its name. Patroni and Crunchy write its endpoints themselves.
+        # Patroni and Crunchy write the endpoints themselves, so their Service has no selector. Recognise such a
+        # Service by name.
         leads = _selects_primary(service, layout, pod) if dig(service, "spec.selector") else name in usual
         if leads and _has_address(service) and (port := _port(service, layout.port)):
             return name, port

@@ -62,8 +62,8 @@ class AutobaseEditor(ConfigEditor):
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Return the rollout steps.
 
-        The steps that change the watchdog mode come before the step that runs the playbook, because reloading
-        Patroni with a new watchdog mode is unsafe.
+        The watchdog mode is changed before the playbook runs. If Patroni picked up the new mode through a reload, it
+        could demote the primary or prevent a failover.
         """
         watchdog = change.only(path for path in change.settings if "watchdog" in path[:2])
         steps = [
@@ -80,7 +80,7 @@ class AutobaseEditor(ConfigEditor):
 def _parameters(listed: JsonValue, change: SettingsChange) -> dict[Path, JsonValue]:
     """Return the values that update or append entries in an existing ``postgresql_parameters`` list.
 
-    A missing list is not created, because it would replace Autobase's entire default list.
+    If the list is missing, nothing is added. A new list would replace Autobase's entire default list.
     """
     if not isinstance(listed, list):
         return {}

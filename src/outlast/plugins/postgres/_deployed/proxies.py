@@ -1,7 +1,7 @@
 """Reads and edits the settings in the user's HAProxy and PgBouncer files that affect downtime.
 
-If a timing differs between servers or proxies, the slowest value is used, because any of them may keep clients
-waiting.
+If a timing differs between servers or proxies, the slowest value is used, because clients may have to wait for the
+slowest server or proxy.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _COUNT_MAX: Final = 1_000_000
 _TIME_MAX_S: Final = 86_400
 """The cap on times that are read from haproxy.cfg.
 
-HAProxy accepts longer times than the ``haproxy`` section of an Outlast cluster file does.
+These times go into the ``haproxy`` section of an Outlast cluster file, which has a lower limit than HAProxy.
 """
 
 

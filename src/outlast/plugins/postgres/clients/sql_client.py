@@ -94,8 +94,8 @@ class SqlClient:
         last_error: Why the client last lost its connection or failed to connect.
         refused: Whether the client is backing off after it failed to connect to every host.
         down_ns: When the client began to wait for a new connection after losing one, or 0 if it is not waiting. If
-            it was pausing anyway, this is the end of the pause. The latency of its next operation is measured from
-            no earlier than this time.
+            the client lost the connection in the state PAUSED, this is the end of the pause. The next operation's
+            latency is measured from no earlier than this time.
     """
 
     __slots__ = (

@@ -56,7 +56,7 @@ def is_labs_check(line: Line) -> bool:
 def compare_servers(
     draft: Draft, backend: Section, listed: Sequence[tuple[Server, DraftNode]], known: Mapping[str, set[str]]
 ) -> None:
-    """Record each node that the user's HAProxy backend for writes omits, lists at a wrong address, or does not check.
+    """Record each node that the user's write backend omits, lists at a wrong address, or does not check.
 
     Args:
         draft: The cluster that is being imported. The differences are recorded in it.
@@ -105,7 +105,10 @@ def _is_host_of(host: str, node: DraftNode, known: set[str] | None) -> bool:
 
 
 def compare_entry(draft: Draft, backend: Section, frontends: Sequence[Section]) -> None:
-    """Record how access to the user's write backend differs from access to the lab's, such as a local-only bind."""
+    """Record how the user's write backend differs from the lab's in how clients reach it.
+
+    For example, the user's HAProxy may accept only local connections.
+    """
     lab = "the lab's HAProxy accepts all clients, on a host of its own"
     binds = [line for frontend in frontends for line in frontend.lines if line.words[0] == "bind"]
     if not binds:

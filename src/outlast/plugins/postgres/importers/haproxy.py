@@ -52,7 +52,7 @@ _FOLLOWS: Final = {
     **dict.fromkeys(("fastinter", "downinter", "timeout_check"), "inter"),
     "timeout_queue": "timeout_connect",
 }
-"""Maps each HAProxy setting that defaults to the value of another setting to that other setting."""
+"""If the HAProxy setting named by a key is unset, it takes the value of the setting that the key maps to."""
 _LEFT_OUT: Final[Mapping[str, str]] = {
     **dict.fromkeys(
         ("log", "log-format", "log-tag", "user", "group", "chroot", "daemon", "pidfile"),
@@ -195,7 +195,10 @@ def _backends(draft: Draft, source: Source, sections: Sequence[Section]) -> list
 
 
 def _places(backend: Section) -> set[tuple[str, int]]:
-    """Return the (host, port) pairs of a backend's servers and health checks, to detect servers that backends share."""
+    """Return the (host, port) pairs of a backend's servers and health checks.
+
+    Two backends that have a pair in common share a server.
+    """
     return {
         (server.database_host, port)
         for server in backend.servers
@@ -212,8 +215,8 @@ def _cluster(draft: Draft, backends: Sequence[Section]) -> list[Section]:
         groups = [group for group in groups if group not in joined]
         groups.append([*(other for group in joined for other in group), backend])
     writable = [group for group in groups if any(backend.role == WRITE for backend in group)]
-    # Fewer than two groups take writes, so treat all backends as one cluster. A read backend that lists only
-    # standbys can form a group of its own, because it shares no server with the write backend.
+    # If fewer than two groups take writes, there is only one cluster, even if there are several groups. For example,
+    # a read backend that lists only standbys shares no server with the write backend.
     if len(writable) < 2:
         return list(backends)
     named = {next(backend.name for backend in group if backend.role == WRITE): group for group in writable}
@@ -476,7 +479,7 @@ def _take_settings(draft: Draft, backends: Sequence[Section], sections: Sequence
 def _note_the_rest(draft: Draft, sections: Sequence[Section], backends: Sequence[Section]) -> None:
     noted = {note.at for note in draft.notes}
     writing = [backends[0], *_frontends(backends[0], sections)]
-    # The lines that apply to writes, without those that a later line overrides.
+    # Collect the lines that apply to writes. Skip a line if a later line overrides it.
     applying = {
         line.at
         for section in (*writing, *(section for section in sections if section.kind == "global"))

@@ -112,8 +112,8 @@ async def _standby_hashes(
     """Wait for a standby to catch up, and return its table hashes.
 
     Args:
-        goal: The LSN to wait for. If the server denies access to WAL positions, ``goal`` holds the primary's
-            hashes instead, and the standby's latest hashes are returned when they match or the timeout expires.
+        goal: The LSN to wait for. If the server denies access to WAL positions, pass the primary's hashes instead.
+            The standby is then hashed repeatedly, until its hashes match or the timeout expires.
     """
     connection = await connect(node, database)
     async with connection:

@@ -51,7 +51,10 @@ def refused_parameters(
 
 
 def _missing_libraries(parameters: Mapping[str, str], install: PostgresInstall) -> str | None:
-    """Return a message that names missing preload libraries and the installations that have them, or None."""
+    """Return an error message if a preload library is missing, or else None.
+
+    The message lists the installations that have the libraries.
+    """
     for setting in PRELOADS:
         wanted = [
             name.strip().strip("\"'") for name in parameters.get(setting, "").split(",") if name.strip()

@@ -16,17 +16,17 @@ SERVED_BY: Final = (
 """SQL for two result columns that give the WAL position, the timeline and the node that served a write.
 
 Every write statement requests these columns, because a pooler or load balancer can move a connection to another
-server without the client noticing. On a direct connection, it would be enough to ask once, at the first write: only
-a primary writes, its timeline is fixed until it stops, and stopping ends the connection. (Asking before the first
-write would not do, because a connection to a standby survives the standby's promotion.)
+server without the client noticing. The columns cost about a microsecond.
 
-The columns cost about a microsecond. Outlast sets ``outlast.node`` on each server to identify it. The first
-eight digits of the WAL file name are the timeline that this server is writing to. ``pg_control_checkpoint()``
-would not do, because it reads a file, and after a promotion it shows the old timeline until the next
-checkpoint.
+On a direct connection, asking at the first write would be enough. Only a primary writes, and a primary keeps its
+timeline until it stops, which ends the connection. Asking earlier would not be enough, because a connection to a
+standby survives the standby's promotion.
 
-An external server lacks ``outlast.node`` unless the connection sets it, and returns its address and start time
-instead.
+The timeline is the first eight digits of the WAL file name. ``pg_control_checkpoint()`` is not used, because it reads
+a file, and after a promotion it shows the old timeline until the next checkpoint.
+
+The node is the value of ``outlast.node``, which Outlast sets on each lab server. An external server lacks that
+setting unless the connection sets it. Such a server returns its address and start time instead.
 
 The position is that of the row's WAL record, or slightly later. The commit record follows it.
 """

@@ -2,8 +2,8 @@
 
     workload: {drivers: {clients: 2, only: [pgx, pgjdbc-hardened], argv: [./my-program]}}
 
-An order is two rows in one transaction. The table accepts duplicates, except among rows whose ``keyed`` column a
-program sets to true.
+Each program inserts orders. An order is one transaction that inserts two rows. The table accepts duplicate rows,
+unless the program sets the ``keyed`` column to true.
 """
 
 from __future__ import annotations
@@ -109,7 +109,7 @@ class DriversWorkload(ProgramWorkload):
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
-        """Build the programs, and return a worker configuration for each selected driver configuration."""
+        """Build the programs, and return one ``WorkerConfig`` for each selected driver configuration."""
         # Imported late: workers do not need it.
         from outlast.plugins.postgres.clients.own_program import CLIENTS
         from outlast.plugins.postgres.clients.sql_load import connected
