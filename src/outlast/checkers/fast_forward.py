@@ -16,9 +16,9 @@ from outlast.history.history import History
 
 
 def flattered_limit(finding: str) -> str:
-    """Return the name of a finding's limit if the measured value includes the time to detect a dead node.
+    """Return the name of a finding's limit if fast-forward makes the finding look too good, or else "".
 
-    Return "" otherwise. Such a value looks too good in a run that skipped the detection (fast-forward).
+    Fast-forward skips the time to detect a dead node, so it improves any measurement that includes this time.
     """
     limit = definition_of(finding).limit
     return limit.name if limit and limit.includes_detection else ""
@@ -46,7 +46,8 @@ def with_fast_forward(findings: Sequence[Finding], history: History, *, requeste
 
 
 def _not_judged(finding: Finding, has_other_faults: bool) -> Finding:
-    # Fast-forward cannot have improved a finding that has no value, for example because writes never resumed.
+    # Keep the verdict of a finding without a value, as when writes never resumed. Fast-forward cannot have improved
+    # such a finding.
     if not (key := flattered_limit(finding.name)) or finding.value is None:
         return finding
     never_ended = any(piece.details.get("ended") is False for piece in finding.evidence)

@@ -22,7 +22,7 @@ accept_option = click.option(
 
 
 def warn_of_differences(specs: Iterable[ClusterSpec]) -> None:
-    """Warn of each way in which a lab differs from the user's configuration files, if it could change a verdict."""
+    """Warn of each difference between a lab and the user's configuration files that could change a verdict."""
     for line in described(dict.fromkeys(difference for spec in specs for difference in spec.differences)):
         warn(line)
 
@@ -32,8 +32,8 @@ def require_acceptance(*specs: ClusterSpec) -> None:
 
     Raises ConfigError if there are any, unless the user gave ``--accept-differences``.
 
-    No run can pass with such unaccepted differences. A command that compares passing and failing runs would
-    therefore spend minutes for nothing.
+    No run can pass until the user accepts these differences. Commands such as ``outlast tune`` and ``outlast search``
+    need passing runs, so they call this function first to avoid wasting minutes.
     """
     warn_of_differences(specs)
     for spec in specs:

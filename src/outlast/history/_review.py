@@ -62,7 +62,7 @@ class FileReviews:
     has_manifests: bool = False
     """Whether any cluster is defined by a Kubernetes operator's manifest.
 
-    It decides whether ``--rto`` has any effect on the review, because only the rules for manifests use that option.
+    Only the review rules for manifests use the option ``--rto``, so without a manifest it does not affect the review.
     """
 
     @property

@@ -1,9 +1,9 @@
 """Reads the live status of a run: one small file in its directory, which is replaced atomically twice a second.
 
 ``outlast.run.live_feed`` writes ``RUN/live.json``. Its readers include ``status``, the exporter and the live page.
-A file named ``live-run`` in a lab's directory points to the lab's newest run. The metrics exporter gets a copy of
-that file in its own directory, because it runs on a lab host, which cannot see the lab's other directories. This
-module keeps its imports to a minimum.
+A file named ``live-run`` in a lab's directory points to the lab's newest run. The metrics exporter runs on a lab host,
+which cannot see the lab's other directories. The exporter therefore gets its own copy of ``live-run``. This module
+keeps its imports to a minimum.
 """
 
 from __future__ import annotations

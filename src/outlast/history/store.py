@@ -87,7 +87,7 @@ class RunDocument:
 
 
 def save_run(folder: Path, history: History, document: RunDocument) -> None:
-    """Write a run to its directory, creating that if necessary and replacing any run that is stored there.
+    """Write a run to ``folder``, which is created if necessary. A run that is already stored there is replaced.
 
     The operations go into one file. The workers' raw recordings in ``ops/`` are deleted after everything else is
     written.

@@ -22,7 +22,7 @@ def rounded_seconds(seconds: float) -> str:
 
 
 def seconds_beside(seconds: float, limit: float | None) -> str:
-    """Format a duration, with more digits if rounding would put it on the wrong side of the maximum ``limit``."""
+    """Format a duration. Show more digits if rounding would change whether the duration exceeds ``limit``."""
     if limit is not None and seconds >= 0.095 and (round(seconds, 1) > limit) != (seconds > limit):
         return f"{seconds:,.3f} s"
     return rounded_seconds(seconds)

@@ -22,7 +22,8 @@ _LIBPQ_GUESS: Final = " This probably means"
 _LOOPBACK: Final = 'connection to server at "127.0.0.1", port … failed'
 """A prefix of libpq errors that is replaced with "connection failed".
 
-Without its port, the loopback address identifies no server. It is often just Outlast's end of a tunnel.
+``_VARYING`` has already removed the port, and the loopback address alone identifies no server. That address is often
+just Outlast's end of a tunnel.
 """
 _OTHERS: Final = "other reasons"
 _VARYING: Final = re.compile(r"(?<![\d.])\d{3,}(?!\.?\d)|0x[0-9a-f]+")

@@ -34,7 +34,7 @@ _STEM_MAX: Final = 30
 _TOPOLOGY: Final = ("name", "nodes", "dcs", "services", "ports", "ports_if_free", "container_names")
 """The fields of a cluster spec that ``is_symmetric`` does not search for node names.
 
-These fields can name a node without treating it differently from the other nodes.
+Elsewhere, a node's name means that the node is treated specially. In these fields, it does not.
 """
 
 

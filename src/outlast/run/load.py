@@ -101,7 +101,7 @@ class Load:
     async def start(
         self, workloads: tuple[WorkloadSpec, ...], level: str = "read-committed", route: str = "libpq"
     ) -> int:
-        """Set up the workloads, start their workers, and return the monotonic time at which they were all working.
+        """Set up the workloads and start their workers. Wait until all are working, and return the monotonic time.
 
         Args:
             workloads: The drill's settings for each workload.
@@ -163,9 +163,10 @@ class Load:
         return acks
 
     def _slack_ns(self, wanted_ns: int) -> int:
-        """Return how much longer than the downtime limit to wait for users' programs to do work after ``wanted_ns``.
+        """Return the extra wait, in ns, for users' programs to do work after ``wanted_ns``.
 
-        The extra time, in ns, allows for pauses that a program makes anyway, such as between scheduled jobs.
+        The wait is added to the downtime limit. It allows for pauses that a program makes anyway, such as between
+        scheduled jobs.
         """
         return max((program.slack_ns(wanted_ns) for program in self._programs.values()), default=0)
 
@@ -265,8 +266,8 @@ class Load:
         is_plain = workload.worker_module == Workload.worker_module and not any(
             config.argv for config in configs
         )
-        # Preload the worker's modules only if more than one worker may use them. SAVES_CPU is set in an assessment,
-        # whose next drill may reuse this lab and start more workers.
+        # Preloading helps only if several workers use the modules. An assessment (which sets SAVES_CPU) counts too,
+        # because its next drill may reuse this lab and start more workers.
         has_successors = len(configs) > 1 or SAVES_CPU.get()
         if has_successors and is_plain and workload._worker_imports and isinstance(host, NetnsHost):
             await host._preload([workload.worker_module, *workload._worker_imports])
@@ -338,9 +339,9 @@ class Load:
     async def _probes_connected(self) -> None:
         """Wait briefly for the first commits of Outlast's extra clients.
 
-        One is the client that tests new connections. The others are pinned to one node each, and for each workload
-        one of them must commit, which shows that it is connected to the primary. That session must be open before the
-        first fault, because the fault may block new connections.
+        The client that tests new connections must commit once. For each workload, one of the clients that are pinned to
+        a node must also commit, which shows that it has a session on the primary. The first fault may block new
+        connections, so this session must be open beforehand.
         """
         probes = {
             worker.config.name: worker.config.workload for worker in self._workers if _is_probe(worker.config)

@@ -43,9 +43,8 @@ def directory_with(file: str, text: str) -> Path | None:
 def resolve_last(text: str) -> str:
     """If ``text`` is ``last``, return the path of the latest run. Otherwise return ``text`` unchanged.
 
-    The latest run is the one that started last, even if it has not finished: falling back to an older run
-    could show a pass that does not belong to the last command. A stored run that is itself called ``last``
-    takes precedence.
+    The latest run is the one that started last, even if it has not finished. Otherwise, the user could mistake an older
+    run's pass for the result of their last command. A stored run that is itself called ``last`` takes precedence.
 
     Raises:
         ConfigError: No run is stored.

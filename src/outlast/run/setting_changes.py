@@ -33,7 +33,7 @@ _KINDS: Final[Mapping[str | None, tuple[FindingKind, ...]]] = {
 def with_setting_change(
     finding: Finding, rule: CauseRule, document: RunDocument, settings: Mapping[str, str] | None = None
 ) -> Finding:
-    """Return ``finding`` with a suggested change of settings, and the cost of that change, added to its cause.
+    """Return a copy of ``finding`` whose cause suggests a change of settings and states the cost of that change.
 
     The finding is returned unchanged if it did not fail or if no remedy is known.
 
@@ -66,8 +66,8 @@ def _advised(
             changed = {key: value for key, value in remedy.settings.items() if not _has(settings, key, value)}
             if any(key.rpartition(".")[2] in rule.changes for key in changed):
                 return replace(cause, change=SettingChange(changed, remedy.cost))
-    # The rule has its own advice, so do not add the system's general advice. ``cause.remedy`` is empty here if the
-    # cluster already follows the rule's advice.
+    # A rule with its own advice never gets the system's general advice. Test ``rule.remedy`` for this, because
+    # ``cause.remedy`` is empty if the cluster already follows the rule's advice.
     if rule.remedy:
         return cause
     advice = next(filter(None, (system.advice(spec, symptom) for symptom in symptoms[-1:])), None)

@@ -165,7 +165,10 @@ class MemberCluster(ABC):
                 await self.start_process(self.node(node), process)
 
     async def started_at(self, node: str) -> str | None:
-        """Return "pid N" for a member's server as a stand-in for its start time, or None if it is not running."""
+        """Return "pid N" for a member's server, or None if the server is not running.
+
+        The pid stands in for the start time, because both change when the server restarts.
+        """
         pids = await self.process_ids(node, self.process) if self.lab.hosts[node].is_on else []
         return f"pid {pids[0]}" if pids else None
 
@@ -291,7 +294,7 @@ def _missing(
 
 
 async def come_up(cluster: MemberCluster, unmet: Callable[[], Awaitable[str]], what: str) -> None:
-    """Wait until unmet() returns "", else raise ClusterError with every member's last log lines."""
+    """Wait until ``unmet()`` returns "". On a timeout, raise ClusterError with every member's last log lines."""
     await wait_for_with_logs(
         unmet, COME_UP_TIMEOUT_S, what, cluster, (node.name for node in cluster.spec.nodes)
     )

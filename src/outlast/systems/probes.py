@@ -36,7 +36,7 @@ class ObservationSink(Protocol):
 
 @runtime_checkable
 class Observable(Protocol):
-    """A cluster that probes its own nodes during a run. Other clusters are observed by polling ``view``."""
+    """A cluster that probes its own nodes during a run. If a cluster cannot, Outlast polls its ``view``."""
 
     async def observe(self, node: str, sink: ObservationSink) -> None:
         """Report a node's state until cancelled. A node that does not answer is reported without a role."""

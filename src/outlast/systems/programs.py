@@ -19,7 +19,7 @@ from outlast.timeout_scaling import scaled
 
 ANSWER_TIMEOUT_S: Final = 10.0
 _PLACES: Final = ("/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/local/bin", "/usr/bin", "/bin")
-"""The directories to search after PATH, because an ordinary user's PATH often lacks the daemons' directories."""
+"""The directories to search after PATH. Daemons are often in an sbin directory, which a user's PATH may lack."""
 
 
 PROGRAMS: Final[Registry[MachineProgram]] = Registry("programs", MachineProgram)
@@ -64,7 +64,7 @@ def missing(*names: str, image: str | None = None) -> str | None:
 
 
 def self_description(path: str, flag: str, image: str | None = None) -> str:
-    """Return what a program prints for a flag such as ``--version``; "" when it does not run on this machine."""
+    """Return what a program prints for a flag such as ``--version``, or "" if the program cannot run here."""
     if image:
         return image_output(image, path, flag)
     return printed_by(path, flag)

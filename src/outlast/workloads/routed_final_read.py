@@ -27,7 +27,9 @@ POLL_S: Final = 0.05
 
 
 class RoutedFinalRead:
-    """Reads all data back, connecting as each workload's clients did, and collects each node's contents to compare.
+    """Reads all data back, and collects each node's contents for comparison.
+
+    The read connects in the same way as the workload's clients did.
 
     A node's contents are collected once it has applied everything that was committed by the end of the read.
 

@@ -34,7 +34,7 @@ least this many times as long as every earlier streak in the same outage.
 An outage fails the check only if its failure rate is more than this many times the rate before the first fault.
 """
 _NOTICEABLE_NS: Final = 3 * NS_PER_S
-"""The shortest period without requests, or without a writable cluster, that the check treats as significant.
+"""The check ignores a gap in the requests, or a period without a writable cluster, that is shorter than this.
 
 Several requests go to each URL in this time, so an outage of this length must show in the responses.
 """

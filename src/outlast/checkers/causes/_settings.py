@@ -40,8 +40,8 @@ def remedy_text(
             unchanged, or pieces that each apply only with certain settings.
         settings: The run's settings.
         is_complete: True if a key that ``settings`` lacks is known to be unset, and False if its value is unknown.
-            Pieces of advice that depend on unknown values may contradict each other, so only the first of them is
-            returned, with a caveat.
+            Pieces of advice that depend on unknown values may be alternatives that contradict each other. Only the
+            first such piece is returned, with a caveat.
     """
     if remedy is None or isinstance(remedy, str):
         return remedy
@@ -64,7 +64,7 @@ def risk_text(
 def moves_of(
     remedy: str | Sequence[RemedyPart] | None, settings: Mapping[str, str], *, is_complete: bool
 ) -> dict[str, str]:
-    """Return "raise" or "lower" for each setting that the advice from ``remedy_text`` changes in that direction."""
+    """Map each setting that the advice from ``remedy_text`` raises or lowers to "raise" or "lower"."""
     if remedy is None or isinstance(remedy, str):
         return {}
     pieces, _ = _applicable(remedy, settings, is_complete=is_complete)

@@ -1,7 +1,7 @@
-"""Finds polls that returned messages from the future, according to real time or to the order of other polls.
+"""Finds polls that returned a message before it could have been sent, by real time or by the order of other polls.
 
-The operations form a graph with an edge from each sender to its readers. A topological sort finds the cycles, and
-a pass in reverse order finds the earliest completion among the operations that depend on each operation.
+The operations form a graph with an edge from each sender to its readers. A topological sort finds the cycles. A pass in
+reverse order then finds, for each operation, the earliest time at which one of its dependents completed.
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ def reads_from_the_future(
 ) -> Iterator[tuple[str, str, tuple[int, ...]]]:
     """Yield the ``G1c`` and ``G1c-realtime`` anomalies. O(n + edges).
 
-    ``G1c`` is a cycle of operations that polled each other's messages. ``G1c-realtime`` is an operation that
-    completed before an operation that it depends on began. Every longer cycle through real-time edges contains
-    one of these.
+    ``G1c`` is a cycle of operations that polled each other's messages. In ``G1c-realtime``, operation B depends on
+    operation A, but B completed before A began. Every longer cycle through real-time edges contains one of these
+    anomalies.
 
     Args:
         edges: Pairs of (operation that sent a message, operation that polled it).

@@ -71,7 +71,7 @@ _UNREAD_MATTER = ("cursor-stability", *(level for level in LEVELS if level.endsw
 
 
 _NIL_SOURCES_MAX = 256
-"""The maximum number of ways to match the reads of nil to writes that the register checker tries.
+"""The register checker tries at most this many ways to match the reads of nil to writes.
 
 If transactions write nil explicitly, a read of nil may have seen the initial value or any of those writes. The
 checker tries every combination over all such reads. If there are more combinations than this, it ignores those reads.
@@ -248,7 +248,7 @@ class _Found:
 def _find(
     txns: Txns, anomalies: Anomalies, builder: GraphBuilder, explain: Explainer, deadline: int
 ) -> _Found:
-    """Search the graph for cycles, and combine them with the anomalies that were found without it."""
+    """Search the graph for cycles, and return the cycles together with ``anomalies``."""
     add_process_order(builder, txns)
     add_real_time(builder, txns)
     graph: Graph = builder.graph()

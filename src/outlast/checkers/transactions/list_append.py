@@ -79,8 +79,8 @@ class AppendHistory:
         """Return the read-then-append pairs of the acknowledged transactions, as (reads, appends).
 
         There is at most one pair for each transaction and key. It consists of the transaction's first append to the
-        key, and the shortest of the transaction's reads of that key before the append. The shortest read is enough:
-        if it saw the newest version, so did the longer reads. O(m log m).
+        key, and the shortest of the transaction's reads of that key before the append. The longer reads can be ignored:
+        if the shortest read saw the newest version, so did they. O(m log m).
         """
         txns, txn_of_mop = self.txns, self.txn_of_mop
         order = self.again[txns.known[self.again] & (txns.outcome[txn_of_mop[self.again]] == int(Outcome.OK))]

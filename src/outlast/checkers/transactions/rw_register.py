@@ -253,8 +253,8 @@ class RegisterHistory:
     def _write_order(self, inferred: str) -> list[tuple[Version, Version]]:
         """Return the (earlier, later) pairs of versions that real-time order or process order implies.
 
-        Pairs that follow from other pairs by transitivity are left out. To do so, each write is ordered only after
-        the acknowledged writes that no later acknowledged write has superseded, as in Elle's realtime-graph.
+        Pairs that follow by transitivity are left out, as in Elle's realtime-graph. For example, if write A precedes B
+        and B precedes C, the pair (A, C) is left out.
         """
         by_key: dict[tuple[int, int], list[tuple[int, bool, int]]] = defaultdict(list)
         txns = self.txns
@@ -320,8 +320,8 @@ class RegisterHistory:
                     sources += [reader] * len(later_txns)
                     targets += later_txns
             else:
-                # Only rw edges are added. No ww edge is needed if the later writer read the earlier version,
-                # because that read already gives a wr edge.
+                # Add only rw edges. If the later writer read the earlier version, a wr edge already orders the two
+                # writers, so they need no ww edge.
                 builder.add_all_pairs(list(readers), sorted(set(later_txns)), RW | extra)
         builder.add(sources, targets, RW | extra)
 

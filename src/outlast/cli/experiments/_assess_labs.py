@@ -128,8 +128,8 @@ def _warn_of_unused_options(options: AssessOptions, spec: ClusterSpec, *, is_rev
     """Warn if ``--ignore`` or ``--skip`` has no effect.
 
     Args:
-        is_reviewed: Whether the files given on the command line have already been reviewed. This is False if the
-            user gave an Outlast cluster file, because the configuration files that it lists are reviewed later.
+        is_reviewed: Whether the files given on the command line have already been reviewed. This is False for an
+            Outlast cluster file. Such a file may list configuration files, which are reviewed later.
     """
     if options.ignore and not (is_reviewed or options.sarif_file or spec.system == SYSTEM):
         warn("--ignore has no effect, because these sources have no files to review")

@@ -28,7 +28,7 @@ def cores(root: Path = _ROOT) -> float:
 
 
 class LoadMeter:
-    """Measures how busy the cores that this process may use are, counting the load from all processes.
+    """Measures the load on the cores that this process may use. The load from other processes counts too.
 
     Call ``busy_cores`` at least once every ``window_s`` seconds.
     """

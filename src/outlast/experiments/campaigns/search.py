@@ -101,7 +101,10 @@ class FaultSpace:
         return replace(rng.choice(self.faults), at_s=round(at_s, 1), heal=lasts_s)
 
     def drill(self, schedule: Schedule) -> DrillSpec:
-        """Return the drill for a schedule. Its downtime limit is so generous that it only requires recovery."""
+        """Return the drill for a schedule.
+
+        The drill tests whether the cluster recovers, not how fast, so its downtime limit exceeds its duration.
+        """
         duration_s = round(max(entry.at_s + float(entry.heal or 0) for entry in schedule) + TAIL_S, 1)
         outage_s = duration_s + 2 * self.failover_s
         limits = {"acked_lost": 0, "two_writers_s": 0, "replicas_equal": True, "outage_s": outage_s}

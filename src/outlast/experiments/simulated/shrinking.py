@@ -1,8 +1,8 @@
 """Minimises, in two stages, a random sequence of faults (a *scenario*) that exposed a problem in a simulated run.
 
 ``reduced`` only removes steps, one at a time. It takes a few runs, so it is applied to every finding. ``Polisher``
-also adjusts times and the workload by hill climbing, to make the finding reproducible with more seeds. It takes up
-to about a hundred runs, so it is applied to at most one of any scenarios that differ only in their timing. Both are
+also adjusts times and the workload by hill climbing, to make the finding reproducible with more seeds. It takes up to
+about a hundred runs, so if several scenarios differ only in their timing, at most one is polished. Both stages are
 deterministic.
 """
 
@@ -85,7 +85,10 @@ class Polisher:
         self._hits = 0
 
     def polished(self) -> SimulatedFinding:
-        """Return the finding with the best scenario found, and count how many previously unused seeds reproduce it."""
+        """Return the finding with the best scenario found.
+
+        The result also counts how often that scenario fails with seeds that the search did not use.
+        """
         self._try(self._best.scenario)
         while any(self._try_steps(fewer) for fewer in _without_one(self._best.scenario.steps)):
             pass
@@ -117,9 +120,9 @@ class Polisher:
                     yield scenario.with_steps([*steps[:place], *later])
 
     def _shorten(self) -> None:
-        """Shorten each fault step by step, but only while the scenario would still fail after one more such cut.
+        """Shorten each fault repeatedly, but keep a safety margin, because a real cluster's timing differs.
 
-        The unused cut is a safety margin for a real cluster, whose timing differs from the simulation's.
+        A fault is shortened only if the scenario would still fail with the fault shortened by twice as much.
         """
         for place in range(len(self._best.scenario.steps)):
             while self._runs_left > 0:

@@ -29,7 +29,7 @@ class RequestClient:
 
     @property
     def peer_pid(self) -> int:
-        """The pid of the process at the other end, as this process sees it from outside the lab."""
+        """The pid of the process at the other end, in this process's PID namespace rather than the lab's."""
         raw = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
         return int.from_bytes(raw[:4], "little")
 

@@ -208,7 +208,7 @@ def application(stack: Stack) -> tuple[str, str, str]:
         if rule.method in PASSWORD_METHODS and not rule.is_local and rule.databases != [REPLICATION]
     ]
     if any(rule.databases == rule.users == ["all"] for rule in rules):
-        # One rule admits every user to every database, so pg_hba does not restrict the choice.
+        # One rule admits every user to every database, so pg_hba does not show which ones clients use.
         rules = []
     admitted = [name for rule in rules for name in rule.users]
     observed = [name for name in application_roles(stack) if name in admitted or not admitted]

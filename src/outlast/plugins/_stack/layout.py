@@ -1,4 +1,4 @@
-"""Describes a lab's hosts and the clients' entry point, for the rules that explain from the logs why a run failed."""
+"""Describes a lab's hosts and the clients' entry point, for the rules that diagnose a failed run from its logs."""
 
 from __future__ import annotations
 

@@ -63,8 +63,8 @@ def leave_out_side_services(stack: Stack) -> None:
 def _only_lists_servers(host: StackHost) -> bool:
     """Return whether confd can be left out.
 
-    This is so if the lab lacks confd, and confd only lists Patroni's members in an HAProxy backend that has health
-    checks.
+    Two conditions must hold. The lab does not have confd. The only job of confd is to list Patroni's members as HAProxy
+    servers with health checks.
     """
     resources = "\n".join(map(host.text, host.matching("/etc/confd/conf.d/*.toml")))
     targets = set(re.findall(r"""(?m)^\s*dest\s*=\s*["'](.+?)["']""", resources))

@@ -54,7 +54,7 @@ async def read_subject(
     cluster: str | None = None,
     format_: str | None = None,
 ) -> AssessedCluster:
-    """Return the cluster that a preset, a cluster file, the user's own files or an attached cluster describe.
+    """Return the cluster to assess, from a preset, a cluster file, the user's own files or an attached cluster.
 
     An attached cluster is only read. Files that are passed with it supply the settings that it does not expose.
 

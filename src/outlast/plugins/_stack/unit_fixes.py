@@ -85,7 +85,10 @@ def drop_in_changes(stack: Stack, settings: Mapping[str, object]) -> list[Config
 
 
 def _drop_in_name(services: Sequence[HostService]) -> str:
-    """Return a name for the new drop-in that sorts after the existing ones, because systemd's last value wins."""
+    """Return a name for the new drop-in that sorts after the names of the existing drop-ins.
+
+    systemd reads drop-ins in the order of their names, and the last value of a directive wins.
+    """
     taken = [PurePosixPath(path).name for service in services for path in service.unit.paths[1:]]
     for name in _DROP_INS:
         if name > max(taken, default=""):

@@ -72,7 +72,7 @@ SELECT current_schemas(false)::text[], current_user, current_database(),
 
 @runtime_checkable
 class HasJanitor(Protocol):
-    """A cluster on a platform, such as Kubernetes, where the objects that Outlast creates survive if it is killed.
+    """A cluster on a platform such as Kubernetes, where a killed Outlast process leaves its objects behind.
 
     Such objects need a separate cleanup. Outlast's agent processes on ordinary hosts clean up by themselves.
     """
@@ -108,9 +108,8 @@ async def session(cluster: AttachedServers, *, faults: bool) -> AsyncIterator[No
         await _refresh_sync(cluster)
         if faults and cluster.attached.faults:
             await cluster.machines.open(recover=True)
-        if (
-            faults and not cluster.machines.problems
-        ):  # every fault that the journal still lists has been undone by now
+        if faults and not cluster.machines.problems:
+            # Delete the journal of injected faults, because every fault in it has been undone by now.
             shutil.rmtree(cluster.lab.folder / "injections", ignore_errors=True)
         yield
 
@@ -205,8 +204,8 @@ def check_relayed(spec: WorkloadSpec, attached: AttachedSpec, working: Sequence[
     """Raise ConfigError if a workload sets a timeout that has no effect because its clients use a relay.
 
     Args:
-        working: The client timeouts that still work through the cluster's relay, or None if it has no relay. If any
-            client runs on another machine, only the query timeout works, whatever this says.
+        working: The client timeouts that still work through the cluster's relay, or None if it has no relay. This
+            argument is ignored if any client runs on another machine, because only the query timeout works then.
     """
     if any(machine != LOCAL for machine in attached.client_machines):
         working = ("query",)
@@ -254,8 +253,8 @@ async def node_names(cluster: AttachedServers) -> dict[str, str]:
                     connection, f"SELECT {SERVER_ADDRESS}", SQL_TIMEOUT_S
                 )
     shared = Counter(addresses.values())
-    # Leave out loopback addresses and Unix sockets. A pooler on any node reaches its own server that way, so they
-    # identify no node.
+    # Leave out loopback addresses and Unix sockets. Every node's pooler may use such an address to reach its local
+    # server, so the address does not identify a node.
     names = {
         address: name
         for name, address in addresses.items()
@@ -399,9 +398,9 @@ async def _search_path(dsn: str) -> str:
 async def _check_route(cluster: AttachedServers) -> None:
     """Choose connection options that set the clients' search_path to the workload's schema.
 
-    A pooler may reject or ignore such options. If the cluster file sets ``clients``, connecting without them is
-    therefore tried too. If the search_path is still wrong, ``route_refusal`` records that. Raises UnavailableError
-    if the clients cannot connect.
+    A pooler may reject or ignore such options. If the cluster file sets ``clients``, this function therefore also tries
+    to connect without the options. If the search_path is still wrong, ``route_refusal`` records that. Raises
+    UnavailableError if the clients cannot connect.
     """
     for options in (cluster.load_options, "") if cluster.attached.clients else (cluster.load_options,):
         cluster.route_options, failure = options, None

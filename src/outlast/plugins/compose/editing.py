@@ -25,7 +25,7 @@ class ComposeEditor(ConfigEditor):
     formats = ("compose",)
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
-        """Yield the Compose files with the number and the mode of synchronous standbys set, if ``sync`` has changed."""
+        """If ``sync`` has changed, yield Compose files that set the number and the mode of synchronous standbys."""
         if change.changes_sync:
             spec = change.after
             variables: dict[str, JsonValue] = {

@@ -110,7 +110,7 @@ class KafkaMember:
     def _heed(self, error: int) -> None:
         """Raise ConnectionError for any error code, which makes the client reconnect and rejoin.
 
-        If the coordinator no longer accepts the member id, it is cleared so that the client gets a new one.
+        If the coordinator no longer accepts the member id, the client forgets the id and gets a new one on rejoining.
         """
         if error in (25, 82):
             self._own = self._own._replace(member="")

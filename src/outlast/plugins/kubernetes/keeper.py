@@ -1,9 +1,10 @@
 """The main process of an ephemeral container. One file, standard library only, Python 3.9 or newer.
 
 Outlast runs its fault-injecting agents in that container. Kubernetes cannot remove an ephemeral container, so this
-process exits once no agent has run in it for a while. It takes three arguments: that idle time in seconds, the
-directory of the agents' undo journals, and the kind of fault that the container is for (``network`` or
-``process``).
+process ends the container by exiting once no agent has run for a while.
+
+The arguments are that idle time in seconds, the directory of the agents' undo journals, and the kind of fault that the
+container is for (``network`` or ``process``).
 """
 
 import contextlib

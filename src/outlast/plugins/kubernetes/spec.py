@@ -57,8 +57,8 @@ class KubernetesSection:
             does.
         relay_image: The image for the relay pod, which forwards Outlast's connections to the cluster. It needs
             Python 3.9 or newer. The default is the database's image, if that image has Python.
-        drain_may_affect: Other databases that may be disrupted when a fault drains or partitions a Kubernetes node
-            on which they run. Each entry is NAMESPACE/NAME, or "*" for any database.
+        drain_may_affect: Other databases that the user allows a fault to disrupt. Draining or partitioning a Kubernetes
+            node affects every database on that node. Each entry is NAMESPACE/NAME, or "*" for any database.
     """
 
     context: Line

@@ -1,6 +1,7 @@
 """The failures and remedies that ``outlast assess`` tries on repmgr.
 
-Source: repmgr documentation, "Automatic failover with repmgrd"; docs/concepts/track-record.md has the weaknesses.
+Source: repmgr documentation, "Automatic failover with repmgrd". See docs/concepts/track-record.md for repmgr's known
+weaknesses.
 """
 
 from __future__ import annotations
@@ -44,8 +45,8 @@ class RepmgrFailures(pg.FailureCatalog):
     def _supports(self, name: str) -> bool:
         """Return whether the named failure is tested on repmgr.
 
-        Scenarios in which several nodes fail one after another are not added. In those, Outlast's stand-in for a
-        human operator would decide which node starts as the primary, so they would not test repmgr.
+        Scenarios in which several nodes fail one after another are left out, because they would not test repmgr.
+        Outlast's stand-in for a human operator would decide which node starts as the primary.
         """
         return name in ("disk-full", "standby-link-cut", "network-flaps") or super()._supports(name)
 
@@ -76,7 +77,7 @@ class RepmgrFailures(pg.FailureCatalog):
             yield replace(failure, origin="weakness", needs_manual_recovery=self.blocked_commits())
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Yield the risks that the assessment does not test, starting with those that depend on systemd or the like."""
+        """Yield the risks that the assessment does not test. Those that depend on the init system come first."""
         if not settings.rejoin_delay_s(self.spec):
             yield UntestedItem(
                 "A former primary starts PostgreSQL automatically at boot",
@@ -171,7 +172,9 @@ class RepmgrRemedies(pg.RemedyCatalog):
         return Remedy({"sync": "on"}, f"Each commit waits for a round trip to a standby. Writes stop {stop}.")
 
     def fences(self) -> Iterator[Remedy]:
-        """Yield a remedy that makes a primary stop itself after it loses all standbys, before a standby is promoted.
+        """Yield a remedy in which a primary that loses all its standbys stops itself.
+
+        The delay is chosen so that the primary stops before a standby is promoted.
 
         Yield nothing for two nodes without a witness, because the loss of the only standby would stop the
         primary.

@@ -1,4 +1,4 @@
-"""Rules that compare a file with the rest of its host.
+"""Rules that check a configuration file against its host's addresses, network interface and other files.
 
 These rules apply only if the files are arranged in one directory per host. Otherwise, it is not known what else a
 host has.
@@ -68,8 +68,8 @@ def _interfaces(deployment: Deployment, host: StackHost) -> Iterator[FileSetting
 def check_virtual_addresses(deployment: Deployment) -> Iterator[Problem]:
     """Report a virtual address that equals the main address of its host.
 
-    The host's other addresses are ignored, because the host may have held the virtual address when they were
-    recorded.
+    The host's other addresses are ignored. If they were recorded while the host held the virtual address, they include
+    that address, which is not a mistake.
     """
     for host in _hosts(deployment):
         for address in _virtual_addresses(deployment, host):
@@ -96,7 +96,7 @@ def check_interfaces(deployment: Deployment) -> Iterator[Problem]:
     """Report a virtual address on an interface other than the one that the ``hosts`` file gives for the host."""
     is_collected = deployment.stack.observed is not None
     for host in _hosts(deployment):
-        # eth0 is also the default when the `hosts` file names no interface, so it may be only a guess.
+        # ``host.device`` defaults to eth0 if the `hosts` file names no interface, so eth0 may not be the real name.
         if host.device == "eth0" and not (is_collected and len(host.addresses) == 1):
             continue
         for interface in _interfaces(deployment, host):
@@ -128,8 +128,8 @@ def check_scripts(deployment: Deployment) -> Iterator[Problem]:
         paths = [path for path, file in host.files.items() if file.origin and file.content.startswith(b"#!")]
         scripts = {posixpath.basename(path): path for path in paths}
         for call in deployment.script_calls:
-            # Skip calls of packaged programs, because the user's script often has the same name as the program that
-            # it wraps.
+            # Skip calls of packaged programs. A user's wrapper script often has the same name as the packaged program,
+            # so a correct call would look like a call with the wrong path.
             if call.host is host and call.at.text not in host.files and not _is_packaged(call):
                 for name in get_close_matches(posixpath.basename(call.at.text), scripts, n=1, cutoff=0.8):
                     yield Problem(call.at, {"right": scripts[name]})

@@ -48,9 +48,9 @@ class ConfLine:
         key: The setting's name as it is written, or "" if the line has none.
         value: The value without quotes and escapes, or None if the value cannot be parsed.
         span: Where the value is in the line, with its quotes.
-        error: Why PostgreSQL's scanner refuses the line, or "". The message never quotes the line. If the only
-            error is that the value lacks quotes, which repmgr 4 allowed, ``value`` is still set. Pgpool-II accepts
-            some lines that have an error here.
+        error: Why PostgreSQL's scanner refuses the line, or "". The message never quotes the line. repmgr 4 allowed a
+            value without quotes, so ``value`` is still set if missing quotes are the only error. Pgpool-II accepts some
+            lines that PostgreSQL's scanner refuses.
     """
 
     number: int
@@ -84,7 +84,8 @@ def is_conf(text: str) -> bool:
 def pgpool_refuses(line: str) -> bool:
     """Return whether Pgpool-II reports a syntax error for a line.
 
-    Pgpool-II's parser accepts any token as a value, and then expects the next token to be a setting's name.
+    Pgpool-II's parser accepts any token as a value. It reads the following token as the name of another setting, even
+    on the same line.
     """
     tokens = (found[0] for found in _PGPOOL_TOKEN.finditer(line) if not found[0].startswith("#"))
     for name in tokens:

@@ -59,7 +59,10 @@ class ZalandoCluster(PatroniOperatedCluster):
 
     @cached_property
     def related(self) -> Sequence[ResourceValues]:
-        """The operator's configuration resource that is closest to the cluster's file, or nothing if there is a tie."""
+        """The operator's configuration resource, as a list of at most one.
+
+        If there are several, the one nearest to the cluster's file in the directory tree is used. A tie gives none.
+        """
         found = [
             values
             for values in self.resources
@@ -168,10 +171,10 @@ class ZalandoCluster(PatroniOperatedCluster):
 
     @property
     def missing_backup(self) -> FileSetting | None:
-        """The location of ``spec.enableLogicalBackup`` if the cluster has no backup, or None if it may have one.
+        """Where to report that the cluster has no backup (``spec.enableLogicalBackup``), or None if it may have one.
 
-        Spilo, the operator's PostgreSQL image, reads its backup bucket from environment variables. Any ConfigMap or
-        Secret that supplies variables to the pods may therefore configure a backup.
+        Spilo, the operator's PostgreSQL image, reads its backup bucket from environment variables. A ConfigMap or
+        Secret that supplies variables to the pods may set such a bucket, so it counts as a possible backup.
         """
         is_configured = (
             self.values.switch("spec", "enableLogicalBackup", default=False)

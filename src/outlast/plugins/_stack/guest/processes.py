@@ -18,8 +18,8 @@ from outlast.hosts.agent import syscalls
 SSH_USER: Final = "outlast-ssh"
 """The user that sshd runs as.
 
-sshd cannot switch users in the sandbox. It is therefore given its own /etc/passwd, in which every user has the UID
-of this user.
+sshd cannot switch users in the sandbox. It therefore gets its own /etc/passwd, in which every user has this user's UID,
+so that a login needs no change of UID.
 """
 _MARK: Final = 10
 """The value of RLIMIT_LOCKS. Each process has this resource limit set to a number that identifies its systemd unit.
@@ -117,7 +117,7 @@ def mark_of(pid: int) -> int:
 
 
 def marked(mark: int) -> list[int]:
-    """Return the PIDs of the unit with the number `mark`, in ascending order, so usually the oldest first."""
+    """Return the sorted PIDs of the unit numbered `mark`. The first is usually the oldest process."""
     return sorted(pid for path in Path("/proc").glob("[0-9]*") if mark_of(pid := int(path.name)) == mark)
 
 

@@ -83,7 +83,7 @@ class ContainerMachines:
         await self.call(host, "send_signal", pids=pids, number=number)
 
     async def needs_restart(self, host: str, program: str, cluster: Cluster) -> bool:
-        """Return whether a killed program is still down, so that an administrator would restart its container."""
+        """Return whether an administrator would restart the container, because a killed program is still down."""
         state = await self.state(host)
         if state in ("restarting", "paused") or await self.processes(host, program):
             return False

@@ -87,7 +87,8 @@ class HostSecrets:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_verify_locations(cadata=certificates)
         context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-        context.check_hostname = False  # This machine may know a host only by its address.
+        # This machine may know a host only by its address, which the host's certificate need not list.
+        context.check_hostname = False
         cert, key, password = (
             os.environ.get(f"PATRONI_CTL_{name}", "") for name in ("CERTFILE", "KEYFILE", "KEYFILE_PASSWORD")
         )
@@ -162,5 +163,5 @@ async def _read_node(access: MachineAccess, unit: str) -> _NodeSecrets:
 
 @cache
 def host_secrets(nodes: tuple[tuple[MachineAccess, str], ...], tls: ApiTls) -> HostSecrets:
-    """Return the cached ``HostSecrets`` of a cluster, so that this process reads its hosts only once."""
+    """Return a cluster's ``HostSecrets``. All callers share one instance, and thus the secrets that it has read."""
     return HostSecrets(nodes, tls)

@@ -42,7 +42,7 @@ _OTHER_POOLER: Final = re.compile(r"pgcat|pgdog|odyssey|pgagroal|supavisor|proxy
 def deployed_spec(
     project: ScratchProject, found: JoinedCluster, top: Path, entry: str, ignore: Sequence[str]
 ) -> ClusterSpec:
-    """Return the spec of the cluster whose files are below `top`. Raises ConfigError.
+    """Return the spec of the cluster whose configuration files are in the directory `top`. Raises ConfigError.
 
     `entry` is the connection string that the user chose for the clients, or "" to detect it.
     """
@@ -130,7 +130,7 @@ async def attach_copy(name: str, agent: Path, found: JoinedCluster, spec: Cluste
         agent: The directory for the socket of the helper process through which ``ProjectControl`` acts on the
             containers.
         found: The cluster's containers.
-        spec: The cluster as its configuration files describe it. They were read from this copy of the project or
+        spec: The cluster as its configuration files describe it. The files may come from this copy of the project or
             from an earlier copy.
     """
     folder, facts, superuser = lab_folder(name), facts_of(spec), found.logins[0]

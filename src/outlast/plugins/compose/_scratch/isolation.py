@@ -98,7 +98,7 @@ class IsolatedModel:
             self._note("image", "builds it under a tag of its own", key)
 
     def _isolate_names(self, key: str, service: ComposeModel) -> None:
-        """Drop a container's fixed name, but keep it as a network alias, because other containers may connect to it."""
+        """Turn a container's fixed name into a network alias, because other containers may connect by that name."""
         service.pop("profiles", None)  # Compose has already left out the inactive services
         if service.get("scale", service.get("deploy", {}).get("replicas", 1)) > 1:
             self._note("replicas", "resolves the service's name, but not those of your containers", key)

@@ -39,7 +39,8 @@ class ScratchProject:
     Create it with ``plan``. Always call ``remove`` after ``start``, even if ``start`` failed.
 
     Attributes:
-        name: The name of the copy's Compose project, and of the lab through which ``outlast down`` removes it.
+        name: The name of the copy's Compose project. The copy is also registered as a lab with this name, so that
+            ``outlast down`` can remove the copy.
         folder: The lab's private directory. It exists from the first ``start`` until ``remove``.
         files: The user's Compose files.
         resolved: The user's resolved configuration, with its secrets, its published ports and its real paths.

@@ -104,6 +104,6 @@ def _faster(settings: ClusterSettings, symptom: ObservedSymptom) -> Iterator[Rem
 
 
 def _with_early_eviction(tolerations: Sequence[Mapping[str, object]]) -> list[Mapping[str, object]]:
-    """Return the tolerations with ``_EVICT_SOONER`` in place of the entry for unreachable nodes, or else appended."""
+    """Return the tolerations plus ``_EVICT_SOONER``, which replaces any existing entry for unreachable nodes."""
     changed = [_EVICT_SOONER if entry.get("key") == _EVICT_SOONER["key"] else entry for entry in tolerations]
     return changed if _EVICT_SOONER in changed else [*changed, _EVICT_SOONER]

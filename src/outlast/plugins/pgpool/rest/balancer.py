@@ -1,7 +1,7 @@
 """Implements the REST API's operations. Each is sent to Pgpool-II through PCP, and then verified on the servers.
 
-Pgpool-II responds before it has acted, and reports its own decisions instead of the servers' actual state. An
-operation therefore returns only when its result is observed, and a promotion only when exactly one server
+Pgpool-II responds before it has acted, and reports its own decisions instead of the servers' actual state. An operation
+therefore returns only when its result is observed. For example, a promotion returns only when exactly one server
 accepts writes.
 """
 
@@ -405,8 +405,8 @@ class Balancer:
         if current == before:
             await self._until(unmet, ATTACH_TIMEOUT_S, "Pgpool-II to serve clients again")
             return
-        # The listener has already been replaced, either for this change or for one that was queued before it.
-        # Another replacement may therefore never come, so the wait is short and may time out.
+        # The listener has already been replaced. If that was for an earlier, queued change, a second replacement will
+        # follow. If it was for this change, none will. Wait only briefly, and ignore a timeout.
         with contextlib.suppress(ApiError):
             await self._until(unmet, QUEUED_CHANGE_S, "Pgpool-II to serve clients again")
 

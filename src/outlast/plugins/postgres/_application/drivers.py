@@ -92,7 +92,8 @@ def _node(process: Path, arguments: list[str]) -> set[str]:
             roots += filter(None, variable.removeprefix("NODE_PATH=").split(os.pathsep)[:MAX_ARGUMENTS])
     for root in roots:
         packages = _as_seen_by(process, root)
-        if (packages / "postgres").is_dir():  # Postgres.js, another driver, may hold the connection
+        # The package "postgres" is Postgres.js, another driver. If it is installed, the driver in use is unknown.
+        if (packages / "postgres").is_dir():
             break
         if (packages / "pg").is_dir() or (packages / ".pnpm/node_modules/pg").is_dir():
             return {"node-postgres"}

@@ -22,7 +22,7 @@ from outlast.systems.assessment import FailureMode
 from outlast.systems.registry import system
 
 ALLOWANCE_S: Final = 30.0
-"""The extra seconds that a client program may take to recover after the cluster has, if the user sets no RTO.
+"""If the user sets no RTO, a client program may recover this many seconds later than the cluster.
 
 The value is the time for which a JVM caches DNS results by default.
 """

@@ -13,8 +13,8 @@ from outlast.systems.assessment import FailureMode
 _EXHAUSTED_S: Final = 15
 """How long the connection slots stay exhausted.
 
-The time is fixed. If the exhaustion causes a needless failover, the remedy is to raise the cluster manager's
-timeout above this time. That remedy could never work if the time grew with the timeout.
+This time does not scale with the cluster manager's timeout. If the exhaustion causes a needless failover, the remedy is
+to raise the timeout above this time. That could never work if this time grew with the timeout.
 """
 _KILL_EVERY_S: Final = 0.1
 """The interval between kills in a crash loop, which is short enough that no start succeeds.
@@ -24,7 +24,7 @@ With longer pauses, chance would decide whether the manager sees a failed start.
 
 
 def connections_exhausted(catalog: ClusterCatalog, name: str, title: str) -> FailureMode | UntestedItem:
-    """Return a failure in which, for a short time, the primary refuses new connections, even from health checks."""
+    """Return a failure in which the primary briefly refuses all new connections, including health checks."""
     if obstacle := catalog._circumstances.slots_obstacle:
         return UntestedItem(title, obstacle)
     return catalog.survived(name, title, step("connections_exhausted", "primary", _EXHAUSTED_S))
@@ -33,7 +33,7 @@ def connections_exhausted(catalog: ClusterCatalog, name: str, title: str) -> Fai
 def crash_loop(catalog: ClusterCatalog, name: str, title: str) -> FailureMode | UntestedItem:
     """Return a failure in which the primary crashes whenever its manager starts it.
 
-    The drill requires a change of primary, so a few commits between crashes do not count as recovery.
+    The drill requires a change of primary. Otherwise, a few commits between crashes could count as recovery.
     """
     crashes = step("crash_loop", "primary", "never", every_s=_KILL_EVERY_S)
     return _broken_for_good(catalog, name, title, crashes, {"leader_changes": 1})

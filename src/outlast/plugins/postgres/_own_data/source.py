@@ -93,7 +93,8 @@ class DataFile:
             yield from text
 
     def _restored(self) -> Generator[str]:
-        # Without --dbname, pg_restore connects nowhere. Only --create prints the database's own settings.
+        # Without --dbname, pg_restore prints the SQL and connects to no server. The SQL includes the database's own
+        # settings only with --create.
         argv = [self._pg_restore(), "--create", "--file=-", str(self.path)]
         with (
             self._reading(),

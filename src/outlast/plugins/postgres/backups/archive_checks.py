@@ -23,7 +23,7 @@ _SEGMENT: Final = re.compile("[0-9A-F]{24}")
 
 
 async def archive(cluster: Cluster, view: ClusterView) -> list[Problem]:
-    """Report a primary that cannot archive, a last archived segment that is missing, or the lack of any backup."""
+    """Report that the primary cannot archive, that the last archived segment is missing, or that no backup exists."""
     if view.primary is None or not isinstance(cluster, HasServers):
         return []
     try:

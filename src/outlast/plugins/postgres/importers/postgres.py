@@ -128,7 +128,7 @@ def _is_harmless(draft: Draft, name: str, value: JsonValue) -> bool:
         )
     if name == "data_directory":
         return not is_volatile(value)
-    if name == "hba_file":  # Patroni ignores its own pg_hba setting if this is set
+    if name == "hba_file":  # with hba_file set, Patroni ignores its own pg_hba setting
         return draft.system != "patroni"
     if name.startswith("ssl_"):
         # The lack of TLS in the lab is already reported once, for the parameter ``ssl``.

@@ -1,7 +1,7 @@
 """Runs HAProxy on its own host, with one port for the primary and one for the standbys.
 
-By default, HAProxy checks each node's role over HTTP twice a second. When a node fails the check, HAProxy
-closes its sessions, because a client whose connection to a dead or demoted node stays open would keep waiting.
+By default, HAProxy checks each node's role over HTTP twice a second. When a node fails the check, HAProxy closes the
+sessions to that node. Otherwise, the clients of a dead or demoted node would keep waiting on their open connections.
 Source: HAProxy configuration manual, "option httpchk" and "server and default-server options".
 """
 
@@ -137,8 +137,8 @@ class HaproxyService(Service):
     async def refresh(self, cluster: Cluster, service: ServiceSpec) -> None:
         """Reload the configuration by starting a new HAProxy process that takes over the ports.
 
-        The old process exits when its last session ends. It no longer checks the nodes, so ``hard-stop-after``
-        ends it after 3 s at most.
+        The old process exits when its last session ends. It no longer checks the nodes, so it would not close the
+        sessions to a failed node. ``hard-stop-after`` therefore ends the old process after 3 s at most.
         """
         host = cluster.lab.hosts[service.name]
         old = [

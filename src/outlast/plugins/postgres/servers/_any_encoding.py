@@ -1,8 +1,8 @@
 """Connections that work regardless of the database's encoding, its DateStyle and PGCLIENTENCODING.
 
-The server is never asked to convert text. Role names, database names and settings are shared by all databases, so
-their bytes need not be valid in the current database's encoding, and a failed conversion would fail the whole
-query.
+The server is never asked to convert text, because one failed conversion fails the whole query. Role names, database
+names and settings may fail to convert. All databases share them, so their bytes need not be valid in the current
+database's encoding.
 """
 
 from __future__ import annotations

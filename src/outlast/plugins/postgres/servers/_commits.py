@@ -7,8 +7,8 @@ from typing import Final
 from outlast.config import ClusterSpec
 from outlast.plugins.postgres.section import POSTGRESQL
 
-# Assigning a transaction ID makes the commit write WAL even on an idle server. The commit does not block on a
-# synchronous standby, because Outlast's own sessions are configured not to wait for one.
+# A statement that makes even an idle server write WAL: it assigns a transaction ID, so its commit is logged. Outlast's
+# own sessions are configured not to wait for a synchronous standby, so the commit does not block.
 WRITE: Final = "SELECT txid_current()"
 # The commit of WRITE is flushed to disk only later, by PostgreSQL's WAL writer, and the WAL writer stops flushing
 # when the clock steps back. FLUSHED_WRITE also writes a WAL message, which makes the backend flush the commit

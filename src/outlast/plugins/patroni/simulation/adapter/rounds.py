@@ -1,4 +1,7 @@
-"""Runs Patroni's HA loop in the simulation. Repeated idle cycles are skipped, as they would take most CPU time."""
+"""Runs Patroni's HA loop in the simulation.
+
+Repeated idle cycles are skipped, because they would use most of the simulation's CPU time.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ from outlast.plugins.patroni.simulation.adapter.context import Context
 _ROUND_S: Final = 0.003
 """The simulated CPU time of one HA cycle in seconds, excluding its requests."""
 _IDLE_ROUND_MAX_S: Final = 0.09
-"""The longest an idle cycle may take, in simulated seconds, for its repeats to be skipped.
+"""The repeats of an idle cycle are skipped only if the cycle took at most this many simulated seconds.
 
 A cycle that took longer was waiting for something.
 """
@@ -31,8 +34,8 @@ class HaRounds:
         self._context = context
         self._ha = ha
         self._run_cycle: Callable[[], str] = ha.run_cycle
-        # Use a native lock for Patroni's two most frequently acquired locks, because it is faster. This is safe,
-        # because they are never held while a simulated task blocks.
+        # Patroni acquires these two locks most often, and a native lock is faster than a ``VirtualLock``. A native lock
+        # is safe here, because neither lock is held while a simulated task blocks.
         ha._leader_expiry_lock = ha._async_executor._scheduled_action_lock = threading.RLock()
         self._outcome = ""
         self._is_repeatable = False
@@ -59,7 +62,8 @@ class HaRounds:
     def _is_unchanged(self) -> bool:
         """Return whether the last cycle's inputs are unchanged.
 
-        A standby that needs no rewind depends on fewer inputs than the leader does.
+        For a standby that needs no rewind, only changes to the membership or to its own server count. For any other
+        node, every change in the simulated world counts.
         """
         world = self._context.world
         if self.idle_at > world.changed_at:
@@ -78,8 +82,8 @@ class HaRounds:
         context, ha = self._context, self._ha
         if context.clock.now - began > _IDLE_ROUND_MAX_S or context.world.key("leader") is None:
             return False
-        # With quorum commit, a new leader does not update the synchronous standbys for loop_wait seconds (up
-        # to Patroni 4.1), so its decision depends on the time.
+        # With quorum commit, a new leader waits loop_wait seconds before it updates the synchronous standbys (up to
+        # Patroni 4.1). A cycle that is idle during this wait may therefore act when repeated later.
         return not (self._is_leader and began - getattr(ha, "_promote_timestamp", 0) <= ha.dcs.loop_wait)
 
     def _repeat(self) -> bool:

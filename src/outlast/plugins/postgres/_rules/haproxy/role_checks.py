@@ -44,7 +44,7 @@ def _must_select_primary(backend: HaproxyBackend, haproxy: HaproxyConfig, deploy
 )
 @for_each_haproxy
 def check_role_is_checked(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """Report a write backend with several servers whose health check cannot distinguish the primary from a standby."""
+    """Report a write backend that has several servers, but no health check that identifies the primary."""
     for backend in haproxy.write_backends:
         section = backend.section
         if section.path is not None or len(backend.servers) < 2 or _has_custom_check(backend):

@@ -41,7 +41,7 @@ def _is_monitored(server: Server) -> bool:
 )
 @for_each_haproxy
 def check_unchecked(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
-    """Report a server in a write backend without ``check``.
+    """Report a write backend's server that lacks the ``check`` option.
 
     A backend's health check does not apply to such a server.
     """
