@@ -57,7 +57,7 @@ def _is_installed(module: str) -> bool:
 
 
 def require(extra: str) -> None:
-    """Raise MissingExtraError, with the command that installs it, when an extra is not installed."""
+    """Raise MissingExtraError if the extra is not installed. The error's hint is the install command."""
     if (error := missing(extra)) is not None:
         raise error
 
@@ -71,9 +71,9 @@ def checkout() -> Path | None:
 def install_command(extra: str) -> str:
     """Return the command that adds an extra to this environment.
 
-    Outside a source checkout, the command installs the extra's packages instead of ``outlast[EXTRA]``. The wheel or
-    repository that Outlast came from may be gone or may have changed, and on a package index the name "outlast" may
-    belong to another project.
+    Outside a source checkout, the command installs the extra's packages instead of ``outlast[EXTRA]``. To install
+    ``outlast[EXTRA]``, pip might have to find Outlast again. But the original wheel or repository may be gone or may
+    have changed, and on a package index the name "outlast" may belong to another project.
     """
     if (root := checkout()) is not None:
         return pip_install_command("-e", f"{root}[{extra}]")
@@ -86,7 +86,10 @@ def install_command(extra: str) -> str:
 
 
 def pip_install_command(*arguments: str) -> str:
-    """Return a shell command that installs packages into this environment, which need not be active or have pip."""
+    """Return a shell command that installs packages into this environment.
+
+    The command works even if the environment is not activated or has no pip.
+    """
     if _is_installed("pip"):
         installer = [sys.executable, "-m", "pip", "install"]
     elif _is_made_by_uv():

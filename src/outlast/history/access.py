@@ -21,8 +21,8 @@ _WORKLOADS: Final = Registry[object]("workloads")
 def workload_member(workload: str, member: str) -> Any:
     """Return an optional attribute of the named workload, or None if the attribute or the workload is missing.
 
-    This is needed because a stored history does not record how its workload names rows, or which of its
-    operations are reads.
+    A stored history does not record how its workload names rows, or which operations are reads. Callers get that
+    information from the workload's attributes instead.
     """
     try:
         return getattr(_WORKLOADS.get(workload), member, None)

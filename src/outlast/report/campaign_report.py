@@ -77,8 +77,8 @@ class OutageSpread:
 
     Attributes:
         quantiles: The quantiles, keyed by the names in ``SHARES``.
-        ecdf: The empirical distribution function, as at most ``ECDF_STEPS`` ascending pairs of seconds and
-            the fraction of runs whose downtime was no longer than that.
+        ecdf: The empirical distribution function, as at most ``ECDF_STEPS`` ascending pairs. Each pair holds a
+            downtime, and the fraction of runs that did not exceed that downtime.
     """
 
     quantiles: dict[str, Quantile]
@@ -106,8 +106,8 @@ class CampaignCell:
 
     Attributes:
         counted: The number of runs that passed or failed. The others are inconclusive.
-        repeated: The number of runs that were retried. Only a run's last attempt counts. If an earlier attempt
-            exceeded a time limit, that does not raise the failure rate.
+        repeated: The number of runs that were retried. Only a run's last attempt counts, so an earlier attempt that
+            exceeded a time limit is not a failure.
         skipped: Why the drill cannot run with these settings, or "" if it can.
         reused: The number of runs on a reused lab.
         fast_forward: Whether any run was fast-forwarded, which skips the wait for the cluster to detect a failure.
@@ -154,7 +154,8 @@ class CampaignCell:
 class CellDifference(Documented):
     """Compares the failure rate and downtime of two cells (groups of runs with the same settings).
 
-    ``base`` names the reference: the first cell of the same drill that has a run that passed or failed.
+    ``base`` names the reference cell. The reference is the same drill's first cell with a conclusive run (a pass or a
+    failure).
     """
 
     settings: str

@@ -42,8 +42,8 @@ def preflight(planned: PlannedDrill, spec: ClusterSpec, *, is_up: bool = False) 
     lifecycle.check_spec(spec)
     upgrades = any(fault(step.fault).mechanism is Mechanism.UPGRADE for step in planned.plan)
     if upgrades and not system(spec.system).is_installed(spec):
-        # The server is not installed yet, so skip the validation of the timeline. The versions of an upgrade can be
-        # compared only later, after the lab's start-up has offered to download the server.
+        # Validating an upgrade compares the old and the new version, which requires an installed server. The lab offers
+        # to download the server only when it starts, so do not validate the timeline here.
         planned = replace(planned, drill=replace(planned.drill, timeline=()), plan=())
     cluster = unstarted(spec, CLIENT_HOST)
     # In a consensus group the first primary is unknown, because the members elect their leader.

@@ -71,7 +71,10 @@ class LatePart(NamedTuple):
 
 
 def rhythm_of(part: ProgramPart, since_ns: int, fault_ns: int) -> Rhythm | None:
-    """Return how regularly an activity worked, or None if it lasted under a second or stopped before the fault."""
+    """Return how regularly an activity worked before the fault.
+
+    Return None if the activity had run for less than a second by then, or had already stopped.
+    """
     times = part.times_ns
     before = times[bisect_left(times, since_ns) : bisect_left(times, fault_ns)]
     if not before or before[-1] - before[0] < NS_PER_S:
@@ -119,7 +122,7 @@ def _writes(history: History, record: ProgramRecord) -> Iterator[ProgramPart]:
 
 
 def late_parts(history: History, record: ProgramRecord, resumed_ns: int) -> list[LatePart]:
-    """Return each regular activity that the faults stopped for longer than the rest of the program.
+    """Return the regular activities that resumed later than the rest of the program after a fault, or never.
 
     Args:
         resumed_ns: When the program first worked again. An activity that stops well after this time is assumed to

@@ -37,7 +37,7 @@ _IDLE_NS_MAX: Final = NS_PER_S // 4
 _IDLE_SHARE_MAX: Final = 0.1
 """The tolerance for client idle time, as a fraction of the time from the promotion to the first ack (``route_s``).
 
-Time in which the clients sent nothing inflates ``route_s``. It is therefore not reported if the idle time exceeds
+Time in which the clients sent nothing inflates ``route_s``. ``route_s`` is therefore omitted if the idle time exceeds
 both this fraction and ``_IDLE_NS_MAX``.
 """
 
@@ -101,9 +101,9 @@ def longest_gap(history: History, workload: str = "append", *, lasting: bool = T
     with the next ack. Time before the start of the workload or of the first fault does not count. If the
     workload ends first, the length is only a lower bound and ``ended`` is False.
 
-    An ack does not end a gap if the final read lacks its write, or if it went to one of Outlast's own probes.
-    Without a final read, every write is assumed to have survived. A log with several partitions is down while
-    any of them is.
+    Two kinds of ack do not end a gap: an ack whose write is missing from the final read, and an ack to one of Outlast's
+    own probes. Without a final read, every write is assumed to have survived. A log is down while any of its partitions
+    is down.
 
     Args:
         lasting: If False, every write is assumed to have survived, and the clients are assumed to be waiting
@@ -156,7 +156,8 @@ def _gaps(history: History, workload: str, lasting: bool, always_asking: bool) -
 def _usual_pause_ns(acks: I64) -> int:
     """Return the usual interval between two acks, as the 90th percentile.
 
-    The median would be too low if the clients write in lockstep.
+    Clients that write in lockstep get their acks in bursts. The median would measure the short intervals within a
+    burst.
     """
     pauses = np.diff(acks)
     pauses = pauses[pauses > _SAME_REPORT_NS]
@@ -199,9 +200,9 @@ def _partition_gaps(
         place = int(np.argmax(np.where(ends == NEVER, 0, ends - starts)))
         if ends[place] != NEVER:
             yield Gap(int(starts[place]), int(ends[place]), ended=True, partition=partition)
-        # A client that is pinned to a node other than the partition's leader is always refused, so it always
-        # appears to be waiting. Allow for the usual interval between acks, because the next ack may not have been
-        # due yet.
+        # A client that is pinned to a follower of the partition is always refused, so it always appears to be waiting.
+        # Even a normal pause after the last ack would then look like an open gap. Allow for twice the usual interval
+        # between acks.
         pause_ns = 2 * int(np.median(np.diff(acks))) if len(acks) > 2 else 0
         if ends[-1] == NEVER and end_ns - starts[-1] >= OPEN_NS_MIN + pause_ns:
             yield Gap(int(starts[-1]), end_ns, ended=False, partition=partition)

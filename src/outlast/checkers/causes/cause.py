@@ -44,8 +44,8 @@ class Cause(Documented):
             ``routing``, ``unknown``, and ``none`` if no failover began.
         risk: How following the remedy can lose data or cause downtime, or None if no risk is known.
         standbys: If the primary failed and no failover happened, why each standby was not promoted.
-        moves: Whether ``remedy`` advises to ``raise`` or to ``lower`` a setting, by the setting's name. It covers
-            the settings for which other advice recommends the opposite.
+        moves: The direction in which ``remedy`` changes each setting, by name: ``raise`` or ``lower``. A setting is
+            listed if other advice may recommend the opposite direction.
     """
 
     rule: str | None = None

@@ -61,8 +61,9 @@ class Diagnostician:
             clients reached the primary.
         kinds: The kind of each member that is not a node, by name, such as ``dcs``, ``monitor`` or ``proxy``.
         advise: Adds a suggested change of settings to a finding that a rule has explained.
-        steps: For each step of a failover, the log line that shows that it was completed.
-        knows_settings: Whether a setting that is missing from ``settings`` is unset, as opposed to unknown.
+        steps: The log line that marks the end of each failover step.
+        knows_settings: True if ``settings`` is complete, so that a missing setting is unset. False if the value of a
+            missing setting is unknown.
         standby_rules: The rules that recognise why the cluster manager did not promote a standby.
     """
 
@@ -160,9 +161,9 @@ class Diagnostician:
 
 
 def _allowed_wait_s(finding: Finding, symptom: Symptom, history: History) -> float:
-    """Return the shortest wait, such as for a configured timeout, that is enough to make the check fail.
+    """Return how long a delay, such as a configured timeout, must last to make the check fail.
 
-    Return infinity if no wait would make it fail.
+    Return infinity if no delay would make the check fail.
     """
     if symptom.kind == "no-failover":
         return 0.0
@@ -176,7 +177,7 @@ def _allowed_wait_s(finding: Finding, symptom: Symptom, history: History) -> flo
 
 
 def _notable(history: History, symptoms: Sequence[Symptom]) -> Iterator[Said]:
-    """Yield the warnings and errors that were logged during or shortly before the problems in ``symptoms``.
+    """Yield the warnings and errors that were logged during a symptom's period, or shortly before it.
 
     The lines are in time order. Routine messages are left out, and so are repeats that differ only in their
     numbers.

@@ -5,8 +5,8 @@ cycles. For example, a ww cycle lies in a component of the ww edges alone. A cyc
 anti-dependencies lies in a component of a state graph in which an rw edge cannot follow another rw edge.
 
 The second phase runs a bounded breadth-first search in each component for one short example, or witness, of
-each kind of cycle. It starts with the most severe kind, and skips the kinds that a found cycle implies. The
-counts are therefore numbers of components, as in Elle.
+each kind of cycle. It starts with the most severe kind, and skips the kinds that a found cycle implies. A component
+counts at most once for each kind, however many cycles it contains. Elle counts in the same way.
 
 Sources: Adya (1999), chapter 4; Elle, txn.clj. The state graph for nonadjacent cycles is Elle's :extension
 idea.
@@ -40,9 +40,9 @@ from outlast.history.wording import plural
 _SEARCH_NODES = 400_000
 """The total number of nodes that the searches for one kind of cycle in one component may visit."""
 _LANDINGS = 64
-"""The number of graph nodes beyond which the search stops expanding the targets of one rw edge.
+"""The search stops expanding the target of an rw edge once it has collected more than this many nodes.
 
-An edge can lead to an auxiliary node, which stands for many transactions.
+The target can be an auxiliary node, which expands to many transactions.
 """
 _WITNESSES = 3
 """How many example cycles of one kind to find in one component. The shortest is kept."""
@@ -252,7 +252,7 @@ class _Adjacency:
                         continue
                     arrives = after_rw if label == STEP else label & RW
                     if target == goal and arrives:
-                        continue  # The cycle leaves the goal by an rw edge, so it cannot arrive by one.
+                        continue  # This rw edge would be adjacent to the rw edge that leaves the goal.
                 following = (target, arrives)
                 if following in came:
                     continue

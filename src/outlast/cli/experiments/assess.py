@@ -63,7 +63,7 @@ _NOT_FOR_A_REVIEW: Final = (
     "kubernetes",
     "allow",
 )
-"""The options that ``--review-only`` rejects, because they would change what is reviewed or request a report.
+"""The options that ``--review-only`` rejects. Each either requests a report or changes the review's input.
 
 Any other option that is not in ``_FOR_A_REVIEW`` affects only labs, and just gets a warning.
 """

@@ -77,7 +77,8 @@ class DaskExecutor:
     async def _result(
         self, key: str, words: Sequence[str], files: Mapping[str, bytes]
     ) -> tuple[RunEnd, bytes]:
-        # Pass JSON, because Dask would replace an argument that equals a task's key with that task's result.
+        # Dask replaces any argument that equals a task's key with that task's result. The worker needs the key itself,
+        # so wrap the arguments in JSON.
         request = json.dumps([key, list(words)])
         future = self._client.submit(_run_on_worker, request, files, key=key, resources={RESOURCE: 1})
         try:

@@ -28,7 +28,7 @@ _EXIT: Final = b'{"exit": '
 
 
 def runs_per_core(drills: Sequence[DrillSpec]) -> int:
-    """Return how many runs a campaign at first executes in parallel on each core.
+    """Return a campaign's initial number of parallel runs per core.
 
     This is two if every workload has a low rate limit and no drill uses fast-forward. Otherwise it is one.
     """

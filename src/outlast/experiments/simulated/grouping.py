@@ -1,8 +1,9 @@
 """Groups equivalent simulated findings, and picks a representative scenario for each group (a "suspect").
 
-A finding is described by its kind and by each step's target role and effect. The findings are visited from the
-simplest to the most complex, and each joins the first group whose pattern it contains, or else starts a new one.
-This takes O(shapes × groups) comparisons, where a shape stands for all findings that differ only in timing.
+A finding's pattern consists of its kind, and of each step's target role and effect. The findings are visited from the
+simplest to the most complex. A finding joins the first group whose pattern is contained in the finding's own pattern.
+If there is no such group, the finding starts a new one. This takes O(shapes × groups) comparisons, where a shape stands
+for all findings that differ only in timing.
 """
 
 from __future__ import annotations
@@ -30,8 +31,8 @@ class _Pattern:
     """A kind of finding, with each step's target role and effect.
 
     Attributes:
-        is_ordered: Whether the order of the effects matters, which it does if one of the steps is an action, such
-            as a switchover, and not a fault.
+        is_ordered: Whether the order of the effects matters. The order matters if any step is an action, such as a
+            switchover, rather than a fault.
     """
 
     kind: FindingKind
@@ -67,9 +68,9 @@ class FindingGroup:
     """A group of equivalent findings, which is reported as one ``Suspect``.
 
     Attributes:
-        shapes: The findings that match the group's pattern without extra steps. Each entry counts findings that
-            differ only in timing. The entries are sorted best first, and the first represents the group.
-        times: How many scenarios had the finding, with or without extra steps.
+        shapes: The findings that have the steps of the group's pattern and no others. Each entry counts findings that
+            differ only in timing. The first entry represents the group.
+        times: How many scenarios had the finding, including those with more steps than the pattern.
     """
 
     shapes: list[ShapeTally]

@@ -2,10 +2,10 @@
 
 Each record is reduced to a *skeleton*, which is its text without the integers (see ``skeletons.py``). Each
 distinct skeleton is parsed only once, into an event template called a *shape* (see ``shapes.py``). A record whose
-skeleton has a shape therefore costs one dictionary lookup. Any other record goes to the general reader, joined
-with the following records if that is needed for it to parse. The general reader also reads the end of the file,
-which is where syntax errors are raised. The total cost is linear in the length of the text, plus the cost of
-pairing the events.
+skeleton has a shape therefore costs one dictionary lookup. Any other record goes to the general reader. If the record
+does not parse on its own, the following records are appended to it. The general reader also reads the end of the file,
+which is where syntax errors are raised. The total cost is linear in the length of the text, plus the cost of pairing
+the events.
 """
 
 from __future__ import annotations
@@ -35,17 +35,16 @@ _NO_SHAPE: Final = -1
 
 @dataclass(frozen=True, slots=True)
 class Syntax:
-    """A notation for histories (EDN or JSON), with the functions of its full parser that the fast path calls.
+    """A notation for histories (EDN or JSON), with the parsing functions that the fast path calls.
 
     Attributes:
         is_json: True for JSON, and False for EDN.
         opening: Matches the text up to and including the bracket that encloses all events, if there is one.
-        records: Parses a piece of the file that ends in ``}``. Its second argument is whether a bracket encloses
-            all of the file's events. It returns each top-level value with the number of line breaks before it. It
-            raises HistoryError unless the final ``}`` completes a top-level value.
-        ending: Parses the rest of the file. It takes the text that ``opening`` matched, the remaining text, the
-            line on which the remaining text begins, and the file name. It yields each top-level value with its
-            line, and raises the same errors as ``general``.
+        records: ``records(piece, wrapped)`` parses a piece of the file that ends in ``}``. ``wrapped`` is true if a
+            bracket encloses all of the file's events. The result pairs each top-level value with the number of line
+            breaks before that value. Raises HistoryError unless the final ``}`` completes a top-level value.
+        ending: ``ending(opening_text, rest, first_line, file_name)`` parses the rest of the file, and yields each
+            top-level value with its line number. Raises the same errors as ``general``.
         general: The general reader, which parses an entire file without the fast path.
     """
 
@@ -94,8 +93,8 @@ def read_fast(stream: TextIO, file: str | None, syntax: Syntax) -> Ops:
     except HistoryError as error:
         if syntax.is_json and not isinstance(error, ReadingTimeoutError):
             # The general JSON reader checks each event as it reads it, so it would report an invalid earlier event
-            # before this syntax error. To raise the same error, pair the invocations and completions read so far,
-            # which checks those events.
+            # before this syntax error. ``paired`` checks the events read so far, and raises the same error if one is
+            # invalid.
             paired(columns)
         raise
     return paired(columns)

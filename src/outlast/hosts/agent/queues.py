@@ -192,9 +192,10 @@ class Queues:
             yield netlink
 
     def _close_used(self) -> None:
-        """Close the netlink sockets in ``_used``. A forked child closes the last reference to each of them.
+        """Close the netlink sockets in ``_used`` without waiting for the kernel.
 
-        Closing the last reference blocks until the kernel has freed the removed objects, which takes 10 ms or more.
+        Closing the last reference to a socket blocks until the kernel has freed the removed objects, which takes 10 ms
+        or more. A forked child therefore inherits the sockets and does the waiting.
         """
         if self._used and os.fork() == 0:
             run_in_child(lambda: None, [netlink.socket.fileno() for netlink in self._used])

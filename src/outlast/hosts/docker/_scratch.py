@@ -1,7 +1,7 @@
 """Records and removes a scratch Compose project: a disposable copy of the user's project, named after its lab.
 
-The record is a file in the lab's directory, and only names the Docker daemon. It need not list the resources,
-because every Docker resource with the project's label belongs to Outlast.
+The record is a file in the lab's directory that names the Docker daemon. The record does not list the Docker resources,
+because they can be found by the project's label. Every resource with that label belongs to Outlast.
 """
 
 from __future__ import annotations

@@ -135,9 +135,9 @@ def own_files(sources: Sequence[str]) -> UserClusters | None:
 def chosen_cluster(found: UserClusters, name: str | None, *, translate: bool) -> UserCluster | None:
     """Return the cluster whose configuration files a lab should run unchanged. Raises ConfigError.
 
-    Return None if there are no such clusters. Also return None if no cluster is called `name`, but importing the
-    files into Outlast's own settings may still find it: `translate` is set, or one of the files can only be
-    imported.
+    Return None if there are no such clusters. If no cluster is called `name`, an import into Outlast's own settings may
+    still find that cluster. So also return None in that case, provided that `translate` is set or one of the files
+    requires an import.
     """
     if not found.clusters:
         return None

@@ -139,8 +139,8 @@ def _supply_watchdogs(stack: Stack, patch: Mapping[str, str]) -> None:
     """Give a watchdog device to each host whose Patroni requires one.
 
     No device is added if the user's files, or the output of ``outlast collect``, already show which hosts have one.
-    The exception is a `patch` that makes the watchdog required, because the instructions that come with such a fix
-    tell the user to install the device.
+    However, if `patch` makes the watchdog required, the device is added anyway. The instructions for that fix tell the
+    user to install the device.
     """
     is_stated = stack.observed or any(
         path in host.files for host in stack.hosts for path in ("/dev/watchdog", COLLECTED_PRESET)

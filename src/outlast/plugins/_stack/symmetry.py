@@ -58,7 +58,7 @@ def _are_interchangeable(stack: Stack, facts: StackFacts, first: StackHost, othe
 def _is_mirrored(text: str, twin_text: str, swaps: Mapping[str, str]) -> bool:
     """Return whether swapping two nodes' names in `text` gives `twin_text`.
 
-    Lines that differ only in those names may be in a different order.
+    The order of lines may differ too, but only among lines that are identical apart from the two names.
     """
     names = re.compile(rf"(?<![\w.])(?:{'|'.join(map(re.escape, swaps))})(?!\w)")
     swapped = names.sub(lambda name: swaps[name[0]], text)

@@ -31,8 +31,8 @@ async def observe_once(cluster: AttachedServers) -> bool:
     nodes = [node.name for node in cluster.attached.nodes if node.via]
     if not nodes or cluster.node_hosts is not None or cluster.machines.broken:
         return False
-    # Start separate agents (Outlast's helper processes) on the machines. The cluster's own agents belong to the
-    # session that a drill opens, and a switchover runs without such a session.
+    # The cluster's own agents (Outlast's helper processes on the machines) belong to a drill's session. A switchover
+    # has no such session, so start separate agents.
     machines = Machines(cluster.attached, cluster.lab.folder, cluster)
     try:
         found = await observe_nodes(machines, nodes, node_count=len(cluster.attached.nodes))

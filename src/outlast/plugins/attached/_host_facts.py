@@ -131,8 +131,8 @@ async def _drop_other_clusters(host: LiveHost, machines: Machines) -> None:
         raise HostError("its PostgreSQL is not among the processes that ps lists")
     if not (host.service("patroni") or host.service("repmgrd")):
         for other in others:
-            # The node seems to have no manager, but a manager was just removed as another cluster's. If it really is
-            # this node's, the checks would wrongly report a missing manager. So give up on this host.
+            # The node seems to have no manager, but a manager process was just attributed to another cluster. If that
+            # attribution is wrong, the checks would falsely report a missing manager. So give up on this host.
             if other.fact.program != "postgres":
                 raise HostError(f"the {other.fact.program} on the machine may belong to another cluster")
     host.facts.processes = [service.fact for service in host.services]

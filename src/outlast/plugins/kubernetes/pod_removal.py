@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 EVICT_AGAIN_S: Final = 5.0
 """The seconds between eviction attempts, the same as in ``kubectl drain``.
 
-A shorter interval would add downtime. If the primary is evicted before CloudNativePG has switched over, PostgreSQL
-does a smart shutdown, which waits for its clients to disconnect.
+A shorter interval could evict the primary before CloudNativePG has switched over. PostgreSQL then does a smart
+shutdown, which waits for its clients to disconnect and so adds downtime.
 """
 CONNECT_TIMEOUT_S: Final = 2.0
 _PROTOCOL_3: Final = 3 << 16
@@ -40,7 +40,7 @@ class BudgetError(HostError):
 
 
 class _RefusedError(UnavailableError):
-    """The error for a fault that is not allowed. If the workload has already started, a suite must not skip the run."""
+    """A fault is not allowed. Unlike most UnavailableErrors, this error does not let a suite skip the test."""
 
     is_skippable = False
 
@@ -135,7 +135,7 @@ async def removal_evidence(cluster: KubernetesCluster, victim: Victim) -> tuple[
         return True, f"{victim} was replaced by UID {pod.uid}"
     if not pod.terminating:
         return False, f"{victim} is still {pod.phase}"
-    # A refused connection is remembered, because later attempts only time out once the pod's network is gone.
+    # Remember a refused connection. After the pod's network is gone, further attempts time out, which proves nothing.
     if victim.uid in cluster.stopped_pods or await _refuses_connections(cluster, victim):
         cluster.stopped_pods.add(victim.uid)
         return True, f"{victim} is Terminating and refuses connections"
@@ -194,7 +194,10 @@ async def _request(kubectl: Kubectl, victim: Victim, verb: str, path: str, body:
 
 
 async def _budget_of(kubectl: Kubectl, victim: Victim) -> tuple[str, bool]:
-    """Return a description of the pod's PodDisruptionBudget, and whether that budget is known to allow no eviction."""
+    """Return a description of the pod's PodDisruptionBudget, and whether the budget requires all its pods to stay up.
+
+    The second value is False if the budget cannot be found.
+    """
     with contextlib.suppress(KubectlError):
         labels = Pod.of(await kubectl.get("pod", victim.pod)).labels
         for budget in await kubectl.items("poddisruptionbudgets"):

@@ -34,7 +34,7 @@ STOP_TIMEOUT_S: Final = 10.0
 POLL_S: Final = 0.2
 
 Probe = Callable[[], Awaitable[str]]
-"""A function that probes the dashboard server. It returns why the port is not responding yet, or "" once it does."""
+"""A function that probes the dashboard server. It returns "" if the port responds, and otherwise the reason."""
 
 
 def prometheus_absence(spec: ClusterSpec) -> str | None:

@@ -112,8 +112,9 @@ class PatroniFailures(FailureCatalog):
     def partition_heal(self) -> float | str:
         """Return when to heal a partition: right after the failover.
 
-        A longer partition is not needed to reveal a split brain. An old primary that is still writable at that
-        moment stays writable until the next cycle of Patroni's main loop.
+        A longer partition is not needed to reveal a split brain. If the old primary is still writable at the failover,
+        it stays writable until the next cycle of Patroni's main loop. Clients can write to both primaries during that
+        time.
         """
         return "after_failover"
 
@@ -148,7 +149,8 @@ class PatroniFailures(FailureCatalog):
             {},
             pinned=True,
         )
-        # Healing this fault simulates systemd's restart of Patroni, so it must not wait for the clients.
+        # Healing this fault simulates systemd, which restarts Patroni at once. ``is_brief`` heals the fault on
+        # schedule, instead of holding it until the clients recover.
         return replace(killed, is_brief=True, assumes=_RESTARTED)
 
     def _manager_lost(self, name: str, fault: str, verb: str) -> FailureMode:
@@ -182,8 +184,8 @@ class PatroniFailures(FailureCatalog):
             START_S + away_s + 2,
             {},
             pinned=True,
-            # The rate is low because, under more load, the standby that should be promoted finds the other standby
-            # ahead of it, and is not promoted.
+            # Keep the rate low. Under more load, the intended candidate falls behind the other standby and is not
+            # promoted.
             rate=2,
         )
         return self.weakness(failure)
@@ -191,8 +193,8 @@ class PatroniFailures(FailureCatalog):
     def _quorum_stale_standby(self) -> FailureMode:
         """Return the failure in which the quorum shrinks to one lagging standby, and then the primary is lost.
 
-        That standby seems connected but receives no WAL. It is left alone in the quorum because the other standbys
-        are stopped.
+        That standby seems connected but receives no WAL. The other standbys are stopped, so the lagging standby becomes
+        the only member of the quorum.
         """
         stale, away_s = self.candidates()[0], self.failover_s
         others = ",".join(node.name for node in self.standbys if node.name != stale)
@@ -292,8 +294,8 @@ class PatroniFailures(FailureCatalog):
     def untested(self) -> Iterator[UntestedItem]:
         """Yield the failures that the assessment does not test.
 
-        For Patroni, the common list gains a known way to lose data that the simulation does not find either. If
-        there is a standby cluster, its promotion is listed too.
+        In addition to the items for every manager, this lists a known way for Patroni to lose data, which the
+        simulation also misses. If there is a standby cluster, this lists its promotion too.
         """
         yield UntestedItem(
             "A frozen primary resumes after a failover, while no node holds the leader key",

@@ -38,7 +38,7 @@ BLIP_S: Final = (1, 5)
 PROXIES: Final = ("pgbouncer", "haproxy")
 """The proxies that clients can connect through, starting with the one closest to the clients.
 
-By default, clients use the first of these whose services the cluster has.
+By default, clients use the first of these proxies that the cluster runs.
 """
 CLIENTS: Final = 2
 _STALL_MAX_S: Final = 300
@@ -116,10 +116,10 @@ class FailureCatalog:
         return knob.rule_s(self.spec) if knob else (0, 0)
 
     def unseen_loop_s(self) -> float:
-        """Return how many seconds the detection of a fault may vary, depending on when the fault is injected.
+        """Return by how many seconds the time to detect a fault may vary.
 
-        This is the period of the cluster manager's health check. It is 0 if Outlast can time the fault to hit the
-        worst point in that period, or if the period is unknown.
+        The manager checks health periodically, so detection can vary by one period. Return 0 if the period is unknown,
+        or if Outlast can inject the fault at the worst point in the period.
         """
         return 0
 
@@ -226,7 +226,7 @@ class FailureCatalog:
 
     def _failures(self) -> Iterator[FailureMode]:
         if not self.can_fail_over():
-            # No failover can happen while the primary is down, so there is no need to wait for a timeout.
+            # No standby can be promoted, so heal the fault after a fixed time instead of waiting for a failover.
             power_off = step("host_power_off", "primary", self.failover_s if self.standbys else BRIEF_S)
             yield self.replaced("primary-power-off", "The primary loses power", power_off)
             if self.restarts_postgres:
@@ -303,8 +303,8 @@ class FailureCatalog:
     def _standby_away_s(self) -> float:
         """Return how long to keep a standby down if commits do not wait for it.
 
-        If the loss of the standby does cause an outage, the standby must stay down long enough for that outage to
-        begin.
+        Losing such a standby can still cause an outage, for example if its host is also a DCS member. The standby must
+        then stay down until that outage has begun.
         """
         return BRIEF_S
 
@@ -332,7 +332,7 @@ class FailureCatalog:
     def _without_timeouts(self) -> Iterator[FailureMode]:
         """Yield a failure in which clients have no timeouts, so they hang until the proxy disconnects them.
 
-        The primary stays off, because a reboot would close the connections too.
+        The primary stays off. A reboot would close the connections, and so hide whether the proxy closes them.
         """
         if self._is_behind_proxy() and not self.blocked_commits():
             failure = self.failure(

@@ -21,7 +21,7 @@ class ReplicationMode:
         is_quorum: Whether any of the listed standbys may confirm a commit (quorum commit).
         is_strict: Whether commits block when fewer than ``fewest`` standbys are left.
         count: How many standbys must confirm a commit.
-        fewest: The minimum to which the manager lowers ``count`` when standbys are lost.
+        fewest: The lower bound for ``count``. The manager may reduce ``count`` when standbys are lost.
         standbys: How many standbys are eligible to confirm commits.
         parameters: The primary's postgresql.conf.
     """

@@ -122,11 +122,11 @@ class ReplicationCluster(OperableServers):
             await self.bring_back(node)
 
     async def bring_back(self, node: str) -> None:
-        """Start a node in its recorded role, as ``resume`` does, unless the drill forbids the repairs that this needs.
+        """Start a node in its recorded role, as ``resume`` does, unless the drill has disabled ``rejoin``.
 
         Outlast stands in for a human operator here. Making a node follow the current primary counts as the operator
-        action ``rejoin``, which a drill can disable. The server is then started with its files unchanged, even if
-        that makes it a second primary.
+        action ``rejoin``, which a drill can disable. If ``rejoin`` is disabled, the server is started with its files
+        unchanged, even if that makes it a second primary.
         """
         primary, server = self.leadership.read().primary, self.server_config(node).server
         if node == primary or maintenance.is_out(server.host):
@@ -145,7 +145,7 @@ class ReplicationCluster(OperableServers):
 
             def report(message: str) -> None:
                 self.say(message)
-                # Record no rejoin step for a stopped standby that only had to be started in order to stream.
+                # A stopped standby that streams as soon as it starts needed no repair, so record no rejoin step.
                 if runs or message != standby_server.streams_from(node, self.address(primary)):
                     if not steps:
                         steps.append(f"reconfigured it to follow {primary}")
@@ -160,7 +160,9 @@ class ReplicationCluster(OperableServers):
             await server.stop(standby_server.STOP_TIMEOUT_S)
 
     async def resume(self, node: str, say: standby_server.Say | None = None) -> None:
-        """Start a node as the primary if it is the recorded primary, or else as a standby. Skip it if in maintenance.
+        """Start a node as the primary if it is the recorded primary, and otherwise as a standby.
+
+        A node in maintenance mode is not started.
 
         The caller must hold the leadership lock.
 

@@ -124,7 +124,8 @@ def _script_problems(
     """Yield the encoding problems of a script.
 
     The kernel reads only the ``#!`` line, and only if the script is executed directly. A flaw in a later line, or
-    in a script that is run as in ``sh script``, may be harmless. It is at most reported as uncertain.
+    in a script that is run as in ``sh script``, may be harmless. Such a flaw is either reported as uncertain or not
+    reported.
     """
     is_shell = re.search(r"sh\b", script.as_written.text.partition("\n")[0]) is not None
     for flaw, line in fatal_flaws("script", script.written_content).items():
@@ -199,7 +200,7 @@ def check_line_ends(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_encodings(deployment: Deployment) -> Iterator[Problem]:
-    """Report UTF-16, UTF-32, NUL bytes or a legacy code page that the file's program cannot read.
+    """Report a file that its program cannot read because of UTF-16, UTF-32, NUL bytes or a legacy code page.
 
     Windows PowerShell writes UTF-16, and older editors use a code page.
     """

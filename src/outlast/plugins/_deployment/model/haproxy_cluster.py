@@ -1,8 +1,8 @@
 """Decides which of HAProxy's backends lead to one cluster.
 
 The same HAProxy may serve other clusters, even on the same hosts. A misconfigured backend still belongs to
-its cluster, so the best-matching backends are chosen even if they match poorly. A backend that leads to two
-clusters belongs to the cluster that has most of its enabled servers.
+its cluster, so the best-matching backends are chosen even if they match poorly. If a backend lists servers of two
+clusters, the cluster with more enabled servers in that backend owns it.
 """
 
 from __future__ import annotations
@@ -67,9 +67,9 @@ class ClusterEndpoints:
     def is_named_in(self, sections: Sequence[Section]) -> bool:
         """Return whether a proxy with these sections serves the cluster.
 
-        That is so if a backend lists one of the cluster's hosts and does not belong to another cluster. Two clusters
-        may also share a host. A server on that host then counts even in the other cluster's backend, if it has the
-        ports of this cluster's node and not those of the other cluster's node.
+        The proxy serves the cluster if a backend lists one of the cluster's hosts and does not belong to another
+        cluster. If two clusters share a host, the ports decide. A server line that matches only this cluster's ports is
+        enough, even in the other cluster's backend.
         """
         if any(
             self.has_host(server)

@@ -1,4 +1,4 @@
-"""Generates the steps that apply a fix on the user's real hosts, by comparing the files before and after it."""
+"""Generates the steps that apply a fix on the user's real hosts, by comparing the original and the fixed files."""
 
 from __future__ import annotations
 

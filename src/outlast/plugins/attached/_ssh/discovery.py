@@ -187,8 +187,8 @@ def _dcs(site: ObservedSite) -> list[str]:
     else:
         endpoints = site.patroni.dcs_endpoints
         places = [(endpoint.host, endpoint.port or 0) for endpoint in endpoints]
-        # Add the DCS members that Patroni's file does not list, because Patroni discovers them through the listed
-        # ones.
+        # Patroni also connects to DCS members that its file does not list, because it discovers them through the listed
+        # members. Add those members too.
         places += [(name, port) for _, port in places[:1] for name in facts.dcs_members(site.stack)]
     members = []
     for name, port in places:

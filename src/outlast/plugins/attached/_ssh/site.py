@@ -177,7 +177,8 @@ def _require_one_cluster(nodes: Sequence[SiteHost]) -> None:
     for first, second in combinations(nodes, 2):
         managers = [node.live.facts.manager for node in (first, second)]
         members = [set(manager.members) for manager in managers if manager and manager.members]
-        # Compare only servers on the node's port, because a host with two servers may have reported the other one.
+        # If a host runs two servers, its facts may describe the server that is not this node. So compare only servers
+        # on the node's port.
         servers = [node.live.facts.server for node in (first, second)]
         identifiers = {
             server.system_identifier

@@ -24,9 +24,12 @@ _RECOVERY_S: Final = 180.0
 _POD_RESTART_S: Final = 120
 """A generous time for an operator to replace one pod."""
 _ONSET_S: Final = 5
-"""The seconds allowed for the clients to notice a fault. The run then waits a limited time for them to recover."""
+"""How long a fault is held so that the clients notice it, before the run starts to wait for their recovery."""
 _AFTERWARDS_S: Final = 15
-"""The most seconds that the workload continues after the clients recover. It ends earlier if the cluster is healthy."""
+"""The maximum time that the workload continues after the clients recover.
+
+The workload ends earlier if the cluster is healthy.
+"""
 _OPERATOR_DOWN_S: Final = 20
 _PAUSE_DRILL: Final = "run `outlast drill primary-pause` on an attached cluster"
 _HUNG: Final = (

@@ -86,11 +86,11 @@ class Interpreter:
         self._events: list[KeeperState] = []
 
     async def bring_up(self, formations: Sequence[str], setup: Commands) -> None:
-        """Start the services one at a time, so that the nodes get their ids in file order.
+        """Start the services one at a time, so that node IDs follow the order of the nodes in the test specification.
 
-        A test whose ``setup`` commands wait for one node to reach the state ``single`` relies on the other nodes
-        being slow to start. Those other nodes are therefore not started until a command names one of them or waits
-        for a set of states.
+        Some tests wait in ``setup`` for one node to reach the state ``single``. That works only if the other nodes have
+        not joined yet. Those nodes are therefore not started until a command names one of them or waits for a set of
+        states.
         """
         goals = [word for command in setup for word in command.arguments if isinstance(word, StateGoal)]
         alone = {goal.node for goal in goals if goal.state == "single"}

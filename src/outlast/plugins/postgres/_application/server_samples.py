@@ -1,4 +1,4 @@
-"""Samples, on the PostgreSQL servers, the LISTEN sessions, advisory locks and table use of the user's program."""
+"""Queries the PostgreSQL servers for the LISTEN sessions, advisory locks and table use of the user's program."""
 
 from __future__ import annotations
 
@@ -48,11 +48,11 @@ class HeldSample(NamedTuple):
     """The program's listeners and advisory locks on the newest primary at one moment.
 
     Attributes:
-        listeners: The number of open sessions whose last query was a LISTEN in this or an earlier sample. They are
-            found in this way because PostgreSQL has no view that lists the listening sessions.
-        channels: The channels of each session whose last query was the same LISTEN in two consecutive samples. A
-            session that soon runs another query is omitted, because the samples could miss its new LISTEN after a
-            fault.
+        listeners: The number of open sessions that have been seen to run LISTEN. PostgreSQL has no view of listening
+            sessions, so each sample checks every session's last query.
+        channels: The channels of each session that showed the same LISTEN as its last query in two consecutive samples.
+            A session that runs other queries soon after LISTEN is omitted. If such a session listened again after a
+            fault, the samples could miss that.
         locks: The keys of the advisory locks that one session held in both this sample and the previous one.
     """
 

@@ -1,4 +1,7 @@
-"""Runs the SQL queries that a drill file defines to check a user's program, read-only and as the application's user."""
+"""Runs the SQL queries that a drill file defines to check a user's program.
+
+Each query runs in a read-only transaction, as the application's user.
+"""
 
 from __future__ import annotations
 

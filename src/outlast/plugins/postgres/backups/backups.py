@@ -1,8 +1,8 @@
 """Takes backups of a lab's cluster and restores servers from them, for any system with PostgreSQL.
 
 A restore never changes the cluster's data. It creates an additional server on its own host, which you can
-inspect alongside the cluster. First, the primary (if there is one) switches to a new WAL segment, and the
-restore waits for the old one to be archived. Any WAL that is missing after that is permanently lost.
+inspect alongside the cluster. Before a restore, the primary (if there is one) switches to a new WAL segment, and
+Outlast waits until the previous segment is archived. Any WAL that the archive still lacks is then permanently lost.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ _SWITCH: Final = """
 SELECT lsn::text, pg_walfile_name(lsn) FROM (SELECT pg_switch_wal() AS lsn) AS switched
 """
 _COMMIT: Final = "SELECT pg_logical_emit_message(true, 'outlast', 'archived up to here')"
-"""SQL that writes a commit record, which is run before a restore.
+"""SQL that writes a commit record. The primary runs this SQL before a restore.
 
 Recovery to a target time succeeds only if the WAL has a commit after that time, which an idle cluster would lack.
 """
@@ -124,7 +124,8 @@ async def restore(
             try:
                 return await _restore(cluster, backup, target, end, progress, name=name, port=port)
             except ClusterError as error:
-                # A restore point's time is unknown. It may predate this backup, so try an older one.
+                # If recovery never reached the restore point, the point may be older than this backup. The point's time
+                # is unknown, so try the next older backup.
                 if last == len(chosen) or _TOO_SHORT not in error.message:
                     raise
     raise AssertionError("no backup was selected for the restore")
@@ -205,7 +206,8 @@ async def _restore(
             for key, value in own_parameters(cluster.spec, node).items()
             if not key.startswith("archive_")
         }
-        # With hot_standby off, the server may have lower limits than the one that wrote the WAL.
+        # With hot_standby on, recovery fails if settings such as max_connections are lower than on the server that
+        # wrote the WAL.
         await server.configure({**parameters, "hot_standby": "off"}, hba_lines(cluster.spec))
         published = await lab.publish(host.name, host.address, POSTGRES_PORT, port)
         progress(f"recovering {host.name} to {target}")

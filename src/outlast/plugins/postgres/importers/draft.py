@@ -11,9 +11,9 @@ Facts
     The report derives six facts from the final cluster: manager, nodes, roles, synchronous mode, timing and version.
     ``take``, ``claim`` and ``node`` mark a fact as *read*, and ``default`` marks it as *assumed*. Call ``read``,
     ``assume`` or ``unknown`` only where that mark would be wrong or missing. A value in a file takes priority over
-    ``unknown``, so also call ``warn`` if something that the import cannot read may override that value. If a fact is
-    unknown only because another kind of file is needed, that file's importer cancels ``unknown`` with
-    ``supply(reason)``.
+    ``unknown``, so also call ``warn`` if something that the import cannot read may override that value. A fact may be
+    unknown only because another kind of file has not been read. The importer for that file then calls
+    ``supply(reason)``, and every ``unknown`` call with the same reason is ignored.
 
 Manager
     ``claim(system, strength, at)`` records evidence for a manager. Use a strength of 8 or more for the manager's own
@@ -28,11 +28,11 @@ Messages
 
 Differences
     By default, ``change``, ``leave_out`` and ``warn`` record a *decisive* difference between the lab and the user's
-    cluster, which keeps a run from passing. Pass ``harmless=True`` only if the real program ignores the line too, or
-    if the line cannot change who is promoted, whether commits survive, whether a node rejoins, or how clients find the
-    primary. ``differ`` records a difference that has no line, such as a missing setting. If each node has its own copy
-    of a file, read the file inside ``copy_of``, so that the copies are compared. Where the lab substitutes its own
-    component for the user's, pass ``replaces``, so that the substitute cannot fail a run.
+    cluster. A run with a decisive difference cannot pass. Pass ``harmless=True`` only if the real program ignores the
+    line too, or if the line cannot change who is promoted, whether commits survive, whether a node rejoins, or how
+    clients find the primary. ``differ`` records a difference that has no line, such as a missing setting. If each node
+    has its own copy of a file, read the file inside ``copy_of``, so that the copies are compared. Where the lab
+    substitutes its own component for the user's, pass ``replaces``, so that the substitute cannot fail a run.
 
 Nodes are matched by address and name, so a patroni.yml, a server of haproxy.cfg and a container can be one node.
 """
@@ -56,7 +56,7 @@ CLUSTER_NAME_MAX: Final = 42
 
 
 class Draft(DraftState):
-    """What the importers have learned about one cluster. It becomes a cluster document once every file is read."""
+    """What the importers have learned about one cluster. ``document`` turns this into the content of a cluster file."""
 
     __slots__ = ()
 

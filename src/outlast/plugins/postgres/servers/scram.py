@@ -19,8 +19,8 @@ SALT_BYTES: Final = 16
 def verifier(password: str, salt: bytes | None = None, *, _iterations: int = ITERATIONS) -> str:
     """Return the SCRAM verifier to use in ``PASSWORD '…'``. The server stores it unchanged.
 
-    A non-ASCII password is returned as is, so that the server normalizes it in the same way as its clients do.
-    This takes a few milliseconds.
+    A non-ASCII password must be normalized before it is hashed. Such a password is returned unchanged, so that the
+    server normalizes it exactly as clients do. Hashing takes a few milliseconds.
     """
     if not password.isascii():
         return password

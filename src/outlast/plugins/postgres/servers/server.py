@@ -1,7 +1,7 @@
 """Controls one PostgreSQL server on a host directly: start, stop, base backup, rewind and promote.
 
-Patroni and pg_auto_failover do these things themselves. This module is for plain streaming replication,
-Pgpool-II and tests.
+Plain streaming replication and Pgpool-II rely on these operations. Patroni and pg_auto_failover normally perform them
+on their own servers.
 """
 
 from __future__ import annotations
@@ -86,8 +86,8 @@ class PostgresServer:
         Raises ClusterError with the end of the server's log if it does not start in time.
         """
         await self._forget_pid()
-        # Use paths relative to the working directory, which is the host's directory, because pg_ctl passes both
-        # paths to a shell.
+        # pg_ctl passes both paths to a shell, which could interpret special characters in an absolute path. So use
+        # paths relative to the working directory, which is the host's directory.
         done = await self._run("pg_ctl", "start", "-D", "data", "-l", LOG, "-w",
                                "-t", str(max(1, int(scaled(timeout_s)))), timeout_s=timeout_s + 5)  # fmt: skip
         # Check the pid as well as the exit code. If a standby exits immediately, pg_ctl assumes that recovery was

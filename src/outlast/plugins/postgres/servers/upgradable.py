@@ -1,8 +1,8 @@
 """The capability of a cluster to upgrade its software. See docs/guides/scenarios.md.
 
-The cluster's ``spec`` determines which binaries a node starts, and so which major version's data directory it
-uses. Every method can be cancelled at any point and may leave nodes stopped. ``resume_upgrade`` then makes the
-cluster healthy again.
+The cluster's ``spec`` determines which binaries a node starts. The binaries' major version determines which data
+directory the node uses. Every method can be cancelled at any point and may leave nodes stopped. ``resume_upgrade`` then
+makes the cluster healthy again.
 """
 
 from __future__ import annotations

@@ -61,8 +61,8 @@ async def ask_above(stage: Stage, node: str, query: str, *params: object) -> lis
 async def write(stage: Stage, node: str, *statements: tuple[str, Sequence[object]]) -> None:
     """Run statements on a node one by one, as an application would. Each commit waits for any synchronous standbys.
 
-    Raises ClusterError with the server's message. That includes a timeout during the wait for a standby, which
-    the server reports as a success with a warning that the transaction is committed only locally.
+    Raises ClusterError with the server's message. A timeout during the wait for a standby raises ClusterError too. In
+    that case the server itself reports success, and only warns that the transaction is committed locally.
     """
     unwaited: list[str] = []
     try:
@@ -149,7 +149,8 @@ async def new_primary(stage: Stage, old: str, since_ns: int, timeout_s: float) -
 def failover_finding(stage: Stage, took_s: float, summary: str, *, is_abrupt: bool = False) -> Finding:
     """Return the finding on how long a failover took.
 
-    The limit is 30 s. A system that is known to fail over slowly may take as long as its timeouts add up to.
+    The limit is 30 s. For a system that is known to fail over slowly, the limit is the sum of its timeouts if that is
+    longer.
 
     Args:
         is_abrupt: Whether the primary failed without a clean stop, so that the manager had to wait for a timeout. Only

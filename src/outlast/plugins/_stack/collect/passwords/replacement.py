@@ -24,7 +24,7 @@ _STATED_NAME: Final = re.compile(
     r"""["']?([\w.-]++)(?!:)"""
 )
 _PREFIX_CHARS: Final = 6
-"""The length of the prefix by which secrets are indexed for the search in other text.
+"""The length of the keys in `Passwords._by_prefix`, an index that finds known secrets anywhere in a text.
 
 A shorter secret is never indexed, because it matches `_PLAIN_WORD`.
 """
@@ -64,8 +64,8 @@ class Passwords:
         self._known: set[str] = set()
         for (path, text), places in self._places.items():
             file = SourceFile(path, text)
-            # A password in a comment may be only an example, or a name that other files need. Its other occurrences
-            # are therefore replaced only if it looks like a real password.
+            # A supposed password in a comment may be only an example, or a name that other files refer to. Replace that
+            # value elsewhere only if it looks like a real password.
             self._known.update(
                 place.value
                 for place in places

@@ -59,7 +59,7 @@ def in_urls(file: SourceFile) -> Iterator[SecretPlace]:
                     r"(?:[A-Z]?[a-z]{2,15}+(?![a-z])[-_]?)++", part[0]
                 )
             elif values.is_hexadecimal(part[0]):
-                # 40 and 64 hexadecimal digits are a commit ID and a SHA-256 checksum, which are not secret.
+                # A commit ID has 40 hexadecimal digits, and a SHA-256 checksum has 64. Neither is secret.
                 is_token = len(part[0]) not in (40, 64)
             else:
                 is_token = len(part[0]) >= 16 and values.is_random(part[0])

@@ -64,7 +64,7 @@ def load_patroni(
         errors.PostgresException,
         sandbox.load("patroni.utils").RetryFailedError,
     )
-    # Patroni raises QuorumError for an inconsistent quorum state, so it does not indicate a bug in the simulation.
+    # A real Patroni also raises QuorumError if its quorum state is inconsistent. The error is not a simulation bug.
     context.expected += (sandbox.load("patroni.quorum").QuorumError,)
     dcs.connect(sandbox, context)
     rest.connect(sandbox, context)

@@ -172,6 +172,9 @@ class Replication:
 
 
 def _can_follow(standby: VirtualServer, source: VirtualServer) -> bool:
-    """Whether the standby can stream from the source: its WAL is a prefix of the source's, on no later timeline."""
+    """Return whether the standby can stream from the source.
+
+    The standby's WAL must be a prefix of the source's WAL, and its timeline must not be newer than the source's.
+    """
     is_ancestor = standby.lsn <= min(source.lsn, standby.branch.shared_with(source.branch))
     return is_ancestor and standby.branch.timeline <= source.branch.timeline

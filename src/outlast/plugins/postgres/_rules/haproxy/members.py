@@ -90,10 +90,10 @@ def _other_cluster_of(
 def _is_disputed(
     backend: HaproxyBackend, server: Server, haproxy: HaproxyConfig, deployment: Deployment
 ) -> bool:
-    """Return whether it is unclear which cluster a backend is meant for, because ``server`` belongs to another one.
+    """Return whether ``server`` belongs to another cluster, and the whole backend may be meant for that cluster.
 
-    This happens if several write backends appear to serve this cluster. ``backend`` may then really be meant for
-    the other cluster, in which case ``server`` is correct and the lines for this cluster's nodes are the mistake.
+    The backend's purpose is in doubt if several write backends appear to serve this cluster. ``server`` may then be
+    correct, and the mistake may be the lines for this cluster's nodes.
     """
     return len(haproxy.write_backends) > 1 and bool(_other_cluster_of(backend, server, haproxy, deployment))
 
@@ -220,9 +220,9 @@ def check_addresses(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[
 def check_one_cluster(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
     """Report a server in a write backend that belongs to another cluster.
 
-    Two such setups can be deliberate: a whole second cluster as ``backup`` servers, and several Citus groups in one
-    backend. The first is therefore only a warning, and the second is not reported. Neither exception applies if the
-    backend also lacks one of this cluster's nodes.
+    Listing a whole other cluster as ``backup`` servers can be deliberate, so it gets only a warning. Listing several
+    Citus groups in one backend can be deliberate too, and is not reported. Neither exception applies if the backend
+    also lacks one of this cluster's nodes.
     """
     for backend in haproxy.write_backends:
         if not _listed_nodes(backend, haproxy, deployment):
@@ -305,7 +305,10 @@ def check_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Prob
 def _missed_pooler(
     backend: HaproxyBackend, server: Server, haproxy: HaproxyConfig, deployment: Deployment
 ) -> PgbouncerConfig | None:
-    """Return the PgBouncer on a server's host if the server is meant for a pooler but uses the wrong port, or None."""
+    """Return the PgBouncer that a server line should reach, but misses because of a wrong port.
+
+    The PgBouncer must be on the server's host. Return None if there is no such PgBouncer.
+    """
     node_ports = {node.port for node in deployment.nodes}
     if not server.port or not server.is_pooler or any(other.port in node_ports for other in backend.servers):
         return None
