@@ -64,7 +64,7 @@ class MovedModuleFinder:
         """Let Python create an empty module."""
 
     def exec_module(self, module: ModuleType) -> None:
-        """Make the empty module with the old name an alias or a proxy of the modules that replaced it."""
+        """Turn ``module``, an empty module with an old name, into an alias or a proxy for its replacements."""
         new = [_holder(name) for name in successors()[module.__name__]]
         if len(new) == 1 and isinstance(new[0], ModuleType) and not hasattr(module, "__path__"):
             sys.modules[module.__name__] = new[0]

@@ -141,7 +141,10 @@ class Watcher:
             self._live.stop()
 
     def __call__(self, headline: str, body: RenderableType, summary: str) -> None:
-        """Show ``headline`` above ``body`` on a terminal. Elsewhere, print it with ``summary`` if either changed."""
+        """Show ``headline`` above ``body`` on a terminal.
+
+        Without a terminal, print ``headline`` and ``summary`` on one line, unless that repeats the previous line.
+        """
         if self._live is not None:
             self._live.update(Group(literal_text(headline), body), refresh=True)
         elif (line := f"{headline}; {summary}") != self._last:

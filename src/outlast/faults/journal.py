@@ -129,9 +129,9 @@ async def inject(
 async def heal(kind: Fault, cluster: Cluster, injection: Injection) -> None:
     """Heal an injection, skipping any target that has been removed from the lab since.
 
-    Some faults are healed by running SQL on the target. That is impossible while another fault, with ``heal:
-    never``, keeps the target's server down. In that case a new journal entry is written for that target alone, so
-    that it can be healed after the run. Other errors from the fault are propagated.
+    Some faults are healed by running SQL on the target. That is impossible if another fault has ``heal: never`` and
+    keeps the target's server down. Such a target gets its own new journal entry, so that the target can be healed
+    after the run. Other errors from the fault are propagated.
     """
     left = tuple(target for target in injection.targets if target in cluster.lab.hosts)
     stopped = restrictions_in(cluster.lab.folder).stopped if kind.mechanism is Mechanism.SQL else []

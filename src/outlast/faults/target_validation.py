@@ -118,7 +118,7 @@ def _check_scope(kind: Fault, found: Sequence[Candidates], cluster: Cluster) -> 
 def _selections(found: Sequence[Candidates]) -> Iterator[tuple[str, ...]]:
     """Yield some of the host sets that the targets could resolve to together, but not every combination.
 
-    Each set starts one position further along each target's list of candidate hosts.
+    For the n-th set, each target picks from its list of candidate hosts starting at position n.
     """
     for turn in range(max(len(candidates.hosts) for candidates in found)):
         chosen: list[str] = []

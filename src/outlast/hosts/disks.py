@@ -1,8 +1,8 @@
 """Per-host disks that can lose power: an image file with ext4, loop-mounted on the host's directory.
 
-The image is created in the lab's directory before anything else, so that every leftover of a disk can be
-traced from that directory. A loop device is released with its last mount (autoclear). Mounts inside the lab
-disappear with the lab, and ``remove`` unmounts the mounts outside the lab.
+A disk's image is created in the lab's directory before its loop device and its mount. Any leftover device or mount
+can therefore be traced from that directory. A loop device is released with its last mount (autoclear). Mounts inside
+the lab disappear with the lab, and ``remove`` unmounts the mounts outside the lab.
 
 Power loss is simulated with ext4's shutdown ioctl. From that moment neither data nor journal reaches the
 device, so anything that was not synced is lost, and the next mount replays the journal. xfstests tests crash
@@ -42,7 +42,7 @@ _NO_LOG_FLUSH: Final = 2
 
 
 def unavailable() -> str | None:
-    """Return the reason why this user or machine cannot create disks, or None if it can."""
+    """Return why per-host disks are unavailable to this user on this machine, or None if they are available."""
     if os.geteuid() != 0:
         return "per-node disks require root, because ordinary users cannot set up loop devices"
     missing = [program for program in PROGRAMS if shutil.which(program) is None]
@@ -99,8 +99,8 @@ class LoopDisk:
     async def drop_unwritten(self) -> None:
         """Discard the writes that ``stop`` held back just before it simulated the power loss.
 
-        First, the disk image is copied, and the next ``start`` will mount that copy. The held writes are then
-        allowed to finish. They go to the old image, which is thrown away.
+        This method copies the disk image without those writes, and then lets the writes finish on the old image. The
+        next ``start`` replaces the old image with the copy.
         """
         if self._throttle.pace is not None:
             await self._keep()
@@ -152,9 +152,9 @@ class LoopDisk:
         """Remount a stopped disk, which replays its journal. The host must be off. Raises HostError."""
         if not self.is_stopped:
             return
-        # Other hosts' namespaces still hold the dead mount, so mounting the same device would return the same
-        # dead file system. The kernel may also still write old buffers to that device. Therefore, attach a
-        # copy of the image to a new device.
+        # The file system that was shut down is still mounted in other hosts' namespaces. Mounting the same device
+        # again would reuse that unusable file system. The kernel may also still write old buffers to that device.
+        # Therefore, attach a copy of the image to a new device.
         if not self._kept.exists():
             await self._keep()
         self._kept.rename(self._image)
@@ -175,7 +175,7 @@ class LoopDisk:
     async def _mount_in_lab(self, device: str) -> None:
         """Mount a new loop device inside the lab too. This does nothing by default.
 
-        A subclass overrides it if its labs do not see mounts that are made on the machine after they start.
+        In some runtimes, a running lab does not see the machine's new mounts. Their subclasses override this method.
         """
 
     async def sync(self) -> None:
@@ -207,7 +207,8 @@ class LoopDisk:
     def at_full_speed(self) -> contextlib.AbstractContextManager[None]:
         """Return a context manager that suspends the I/O limits.
 
-        Use it to kill a host: a process that is blocked on disk I/O cannot die until that I/O completes.
+        Suspend the limits while killing a host. A process that is blocked on disk I/O cannot die until that I/O
+        completes.
         """
         return self._throttle.lifted(self._init)
 

@@ -90,8 +90,8 @@ def find_residue(census: Census) -> list[str]:
 def _held(census: Census) -> set[str]:
     """Return the namespaces in the census that some process still holds.
 
-    The kernel reuses the number of a destroyed namespace for the next one that it creates, so two kinds of
-    process are ignored:
+    The kernel reuses the number of a destroyed namespace. An unrelated process can therefore appear to hold one of
+    the lab's namespaces. To avoid such false matches, two kinds of process are ignored:
 
     - Processes that started after the census. If such a process belonged to the lab, it would have an older
       ancestor in the lab, and that ancestor is checked.
@@ -160,7 +160,8 @@ def _namespace(pid: str, kind: str) -> str | None:
 def _is_zombie(pid: int) -> bool:
     """Return whether a process is a zombie.
 
-    A zombie holds only its process table entry, until a parent outside the lab reads its exit status.
+    A zombie does not count as a leak. It holds only its process table entry, which disappears when its parent outside
+    the lab reads the exit status.
     """
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "Z"

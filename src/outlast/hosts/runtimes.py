@@ -1,4 +1,4 @@
-"""The interface of a runtime, which creates labs from network namespaces or containers, and lookups of runtimes.
+"""Defines and looks up runtimes. A runtime creates labs from network namespaces or containers.
 
 Code outside ``hosts`` uses this module to work with a lab without knowing which runtime created it.
 """
@@ -57,7 +57,7 @@ class LabPlan:
 
 
 class OwnLab(Lab, Protocol):
-    """A lab that Outlast created, and can leave running after it exits (``release``), reopen and destroy.
+    """A lab that Outlast created, and can reopen and destroy. After ``release``, the lab outlives this process.
 
     Attributes:
         ports_if_free: The names of published ports that fall back to a free port if the requested port is in

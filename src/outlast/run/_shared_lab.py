@@ -1,4 +1,4 @@
-"""Reuses the lab of a passed drill for an assessment's next drill, to avoid starting a new lab.
+"""Lets an assessment reuse a lab for its next drill if the previous drill passed.
 
 A lab is reused only if it is verified to be in its initial state. After a failover, the cluster manager's plugin
 must also confirm that the lab is still equivalent to a new one.
@@ -110,7 +110,8 @@ class HandedLab(KeptLab):
                 raise ClusterError("a fault is still active")
             if not self._kept.hosts.issuperset(cluster.lab.hosts):
                 raise ClusterError("a host was added")
-            # Reuse the probe connections: the drill has just shown that the servers accept new connections.
+            # Reuse the probes' open connections. New ones need no test, because the drill has just shown that the
+            # servers accept them.
             async with keeping_probes():
                 roles, first = await _roles(cluster), self._first.roles
                 if roles.nodes != first.nodes:

@@ -88,9 +88,9 @@ async def outlast_outage(
 ) -> None:
     """Keep the workload running until its writes are acknowledged again, or until the outage exceeds its limit.
 
-    Only acknowledgements that arrive at least ``STEP_DOWN_NS`` after the last healing count, because a healed
-    former primary may still acknowledge writes before it steps down. If no checker measures downtime, this
-    returns at once.
+    An acknowledgement counts only if it arrives at least ``STEP_DOWN_NS`` after the last fault was healed. Until
+    then, a former primary that has not stepped down may still acknowledge writes. If no checker measures downtime,
+    this returns at once.
 
     Args:
         usual_s: The downtime that the system's timing model allows. It is used for an outage checker that has

@@ -1,8 +1,8 @@
 """The life cycle of an injected fault: resolve its targets, record it, verify its effect, probe it, and heal it.
 
 Every injection is written to the journal in the lab's directory before it is made, and is recorded before its
-effect is known. Failures to inject or heal are recorded too. The caller decides when to inject and heal. It is a
-drill's timeline, a test, a suite's check or a command.
+effect is known. Failures to inject or heal are recorded too. The caller decides when to inject and heal. The caller
+is a drill's timeline, a test, a suite's check or a command.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ EFFECT_TIMEOUT_S: Final = 2.0
 PROOF_GRACE_S: Final = 4.0
 """How long to wait at the end of a run for a fault's effect to be verified, in seconds.
 
-This allows for one probe, which logs in to every server.
+This is enough time for one probe, even though a probe logs in to every server.
 """
 OPERATION_GRACE_S: Final = 30.0
 """How long to wait at the end of a run for the cluster manager to finish an operation, in seconds."""
@@ -102,7 +102,7 @@ class Injections:
         self.start_ns = start_ns
         self.records: list[FaultRecord] = []
         self.late_s = 0.0
-        """The longest time by which an injection was later than planned, in seconds.
+        """The longest delay of an injection beyond its planned time, in seconds.
 
         Injections that had to wait for their target to exist, such as a new primary, do not count.
         """
@@ -216,9 +216,9 @@ class Injections:
         return skips
 
     async def finish_proofs(self) -> None:
-        """Wait a limited time for pending operations, such as a switchover, and for checks of a fault's effect.
+        """Wait a limited time for pending operations, such as a switchover, and for pending probes of fault effects.
 
-        Cancelling them at the end of the run would make the run invalid.
+        If the end of the run cancelled an operation or a probe, the run would be invalid.
         """
         if self._operations:
             await asyncio.wait(self._operations, timeout=scaled(OPERATION_GRACE_S))
@@ -252,7 +252,10 @@ class Injections:
             await asyncio.sleep(journal.RETRY_S)
 
     async def heal_all(self) -> None:
-        """Heal every remaining injection, newest first. Those that need an unavailable server are retried last."""
+        """Heal every remaining injection, newest first.
+
+        If an injection cannot be healed because its server is unavailable, it is retried after the others.
+        """
         due = list(reversed(self._open))
         for opened in due:
             opened.is_due = True
@@ -346,7 +349,7 @@ class Injections:
         return True
 
     async def _targets(self, on: str, rng: random.Random, deadline: int) -> tuple[tuple[str, ...], bool]:
-        """Resolve the targets, and return them together with whether it was necessary to wait for them.
+        """Resolve the targets, and return (hosts, had_to_wait).
 
         A target may not exist for a while. For example, there is no primary during a failover.
         """
@@ -400,7 +403,10 @@ class Injections:
             opened.watch = asyncio.create_task(self._watch(opened, injection))
 
     async def _watch(self, opened: OpenInjection, injection: Injection) -> None:
-        """Probe a fault, and record when it has ended on all targets, or has ended early (``LEAKED``) on any target."""
+        """Probe a fault, and record when it ends.
+
+        The fault ends when it has ended on all targets, or as soon as it ends early (``LEAKED``) on one target.
+        """
         seen: list[End] = []
         async with contextlib.aclosing(ends(opened.fault, self._cluster, injection)) as ending:
             async for target, end in ending:

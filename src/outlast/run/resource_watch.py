@@ -63,7 +63,8 @@ async def _sample(host: Host, pid: int) -> ResourceSample:
         return (await host.run(Program("usage", argv, "log/usage.log"), timeout_s=ASK_TIMEOUT_S)).stdout
 
     descriptors = len((await told("ls", f"/proc/{pid}/fd")).split())
-    # File-backed pages are excluded. The kernel can reclaim them at any time, which would hide a leak.
+    # File-backed pages are excluded. The kernel can reclaim them at any time, and the resulting drop in memory use
+    # could hide a leak.
     resident, of_files = map(int, (await told("cat", f"/proc/{pid}/statm")).split()[1:3])
     memory_bytes = (resident - of_files) * os.sysconf("SC_PAGE_SIZE")
     disk_kib = int((await told("du", "-sk", str(host.folder))).split()[0])

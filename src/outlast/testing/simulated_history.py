@@ -30,7 +30,8 @@ def register_history(
     Args:
         values: The number of distinct values to write.
         crash_share: The fraction of operations that never complete. Half of them take effect.
-        stale_at: If set, the first successful read from this index on returns a value that was never written.
+        stale_at: An operation index, or None. The first successful read at or after this index returns a value that
+            was never written.
     """
     rng = random.Random(seed)
     state = NONE
@@ -148,8 +149,8 @@ def list_append_history(
 
     Args:
         slots: The number of keys in use at any time.
-        writes_per_key: The number of appends after which a key is retired. On average, a read returns half as
-            many elements.
+        writes_per_key: The number of appends after which a key is retired. The average read returns about
+            ``writes_per_key / 2`` elements.
     """
     rng = np.random.default_rng(seed)
     sizes = rng.integers(1, 5, n)

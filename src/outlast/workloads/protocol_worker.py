@@ -1,8 +1,8 @@
 """A worker that runs ``ProtocolClient`` instances in asyncio, at a fixed rate or as fast as they get responses.
 
-An operation that no client is free to send in time is recorded as not sent. After a timeout, an operation's
-outcome is unknown and its connection is closed. If no rate is set, each failed connection attempt is recorded
-as a failed operation.
+If no client is free in time to send an operation, that operation is recorded as not sent. After a timeout, an
+operation's outcome is unknown and its connection is closed. If no rate is set, each failed connection attempt is
+recorded as a failed operation.
 """
 
 from __future__ import annotations

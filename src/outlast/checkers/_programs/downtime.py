@@ -33,10 +33,10 @@ from outlast.units import NS_PER_S
 
 RECOVERY: Final = "program_recovery"
 RECOVERED_AFTER: Final = "recovered_after_cluster_s"
-"""``RECOVERY`` and ``RECOVERED_AFTER`` are keys in the evidence details.
+"""The keys under which a finding's evidence describes the program's recovery.
 
-``RECOVERY`` holds a clause that describes the program's recovery. ``RECOVERED_AFTER`` holds how many seconds
-later than the cluster the program recovered, or None if the program never recovered.
+The value for ``RECOVERY`` is a phrase for the user. The value for ``RECOVERED_AFTER`` is the number of seconds from
+the cluster's recovery to the program's, or None if the program never recovered.
 """
 
 _IDLE_NS: Final = 3 * NS_PER_S
@@ -84,13 +84,14 @@ class ProgramOutage(Outage):
         if reason := _untested(history, record, work_ns, usual_ns):
             return Finding(self.name, Verdict.INVALID, reason, limit=self.limit)
         history = _while_running(history, work_ns)
-        # Attribute the longest pauses to the faults, two for each fault, and drop them. The remaining pauses are
+        # Assume that each fault caused two of the longest pauses, and drop those pauses. The remaining pauses are
         # normal for the program, for example between bursts of work.
         pauses = np.sort(np.diff(work_ns))[: -2 * len(history.faults) or None]
         pause_ns = max(usual_ns, _pause_ns(work_ns), int(pauses.max(initial=0)) * bool(history.faults))
         busy = _without_last_pause(history, work_ns, pause_ns)
         gaps = [self._gap(busy, self.workload, reported)] if reported.any() else []
-        # If a program mostly reads, its commits are a poor measure of its downtime.
+        # Measure the gaps between commits only if at least half of the reported operations are commits, or if the
+        # commits are steady. Otherwise, the commits are a poor measure of the program's downtime.
         if 2 * committed.sum() >= reported.sum() or _is_steady(history, ops.complete_ns[committed]):
             overall = self._gap(busy, function, durable_acks_of(history, function))
             gaps = [overall] if record.reports_in_batches else [*gaps, overall]
@@ -150,8 +151,8 @@ class ProgramOutage(Outage):
                 ended = end_ns < history.end_ns - NS_PER_S
                 late.append((wait, self._with_period(history, overall, wait.since_ns, end_ns, ended=ended)))
         for series in repeated_errors(record, resumed_ns):
-            # If the errors begin when the rest of the program resumes, the failing activity has not worked since
-            # the outage began.
+            # Errors that begin no later than shortly after the program resumes are attributed to the outage. The
+            # failing activity then counts as down from the start of the outage.
             is_from_outage, ended = series.since_ns < resumed_ns + MARGIN_NS, series.over_ns < history.end_ns
             if ended and not is_from_outage:
                 continue  # errors that came and went afterwards need not be due to the fault
@@ -203,7 +204,8 @@ class ProgramOutage(Outage):
     def _gap(self, history: History, function: str, served: Mask) -> _Gap:
         """Return the longest gap between the operations that the mask ``served`` selects. Others are ignored."""
         ops = history.ops
-        if not served.any():  # No commit survived, so keep only the first ack to mark where the gap starts.
+        # If the mask selects nothing, use the first acknowledged operation as the start of the gap.
+        if not served.any():
             served = np.arange(len(ops)) == np.argmax(acks_of(history, function))
         only = replace(ops, value=np.where(served | ~ops.outcome_is(Outcome.OK), ops.value, NONE))
         finding = Outage(function, self.limit, lasting=False)._of_workload(replace(history, ops=only))
@@ -269,8 +271,8 @@ def _worst(gaps: Sequence[_Gap]) -> _Gap:
 def _resumed_ns(history: History, gap: _Gap, work_ns: I64, pause_ns: int) -> int:
     """Return when the program first worked again after the faults.
 
-    A short ``gap`` means that the faults caused no outage, and such a gap may lie anywhere in the run. The result
-    is then the first operation after the last fault.
+    This is normally the end of ``gap``. A short gap is only a normal pause, which may be unrelated to the faults. In
+    that case, the result is the time of the first operation after the last fault.
     """
     if gap.length_ns > max(NS_PER_S, 1.5 * pause_ns):
         return gap.end_ns
@@ -291,7 +293,7 @@ def _pause_before_faults_ns(history: History, record: ProgramRecord, work_ns: I6
 def _without_last_pause(history: History, work_ns: I64, pause_ns: int) -> History:
     """Return the history cut off at the last operation, if the run ended during one of the program's normal pauses.
 
-    That pause then does not count as downtime. The last operation must be later than the end of every fault.
+    That pause then does not count as downtime. The history is cut only if every fault ended before that operation.
     """
     last_ns = int(work_ns[-1])
     settled_ns = max((fault.end_ns or fault.at_ns for fault in history.faults), default=NEVER)
@@ -317,7 +319,10 @@ def _is_steady(history: History, times_ns: I64) -> bool:
 
 
 def _exit_ns(history: History) -> int | None:
-    """Return when the program's lowest-numbered process exited, or None if it failed or lasted until the run ended."""
+    """Return when the program's lowest-numbered process exited.
+
+    Return None if that process failed, or was still running at the end of the run.
+    """
     ops = history.ops
     ends = np.flatnonzero(ops.f_is(ENDED))
     first = ends[np.argmin(ops.process[ends])] if len(ends) else None
@@ -327,7 +332,10 @@ def _exit_ns(history: History) -> int | None:
 
 
 def _untested(history: History, record: ProgramRecord, work_ns: I64, usual_ns: int) -> str:
-    """Return why the faults did not test the program (it was idle at the first fault, for example), or else ""."""
+    """Return why the faults did not test the program, or "" if they did.
+
+    For example, the program may have been idle at the first fault.
+    """
     if not history.faults:
         return ""
     if not record.has_connected:

@@ -4,8 +4,9 @@ A ``read`` returns the log from its beginning, with each entry as a value or as 
 must be prefixes of one log, which the checker takes from the read with the most entries. A read must also contain
 every entry that was acknowledged or read before it began.
 
-A value that is appended again, as when a client retries after getting no reply, is a separate entry. Among
-equal values, the first in the log is matched with the earliest invocation and the earliest acknowledgement.
+A client may append the same value twice, for example when it retries after getting no reply. Each append is a
+separate entry. The value's first occurrence in the log is matched with its earliest invocation and its earliest
+acknowledgement.
 
 Source: the checks in jepsen.tests.kafka, for a single consumer that reads from the beginning.
 """
@@ -33,8 +34,8 @@ class Log:
     """Checks that all reads of a log are prefixes of one order, and that this order is consistent with real time.
 
     Attributes:
-        linearizable: Whether a stale read fails the check. A read is stale if it misses an entry that it should
-            have seen, but the entry is not lost.
+        linearizable: Whether a stale read fails the check. A stale read misses an entry that it should have seen.
+            Lost entries are reported separately.
     """
 
     linearizable: bool = True
@@ -183,7 +184,10 @@ def _within(read: _Read, by_value: dict[Hashable, _Append]) -> Iterator[_Violati
 def _differs(
     values: list[Hashable], longest: list[Hashable], order: dict[Hashable, int]
 ) -> tuple[str, str] | None:
-    """Return (anomaly, message) if a read is not a prefix of ``longest``, the read with the most entries, or None."""
+    """Return None if a read is a prefix of ``longest``, the read with the most entries.
+
+    Otherwise, return (anomaly, message).
+    """
     place = next(
         (at for at, pair in enumerate(zip(values, longest, strict=False)) if pair[0] != pair[1]), None
     )

@@ -16,8 +16,8 @@ def connection_lines(cluster: Cluster, view: ClusterView) -> list[str]:
 
     The result is empty if the lab has no PostgreSQL server with a published port.
 
-    libpq tries the published ports until it finds a server that accepts writes, so the command still works
-    after a failover.
+    The printed command lists several ports, and libpq tries them until it finds a server that accepts writes. The
+    command therefore still works after a failover.
     """
     ports = [str(node.published_port) for node in view.nodes if node.role in _SERVERS and node.published_port]
     if not isinstance(cluster, HasServers) or not ports:

@@ -61,7 +61,7 @@ def importer_of(source: Source, format_: str | None) -> Importer:
             )
         if source.file.endswith((".yaml", ".yml")):
             for part in source.documents():
-                part.yaml()  # raises a syntax error, which may be why no importer matched
+                part.yaml()  # report invalid YAML, which may be why no importer matched
             if "values" in source.name:
                 raise At(source.file, None, "").error(
                     "these values belong to a Helm chart that Outlast does not recognise",

@@ -1,4 +1,4 @@
-"""The rows of an assessment's live progress table, which shows the state of the drill for each tested failure."""
+"""The rows of an assessment's live progress table. Each row shows the state of the drill for one failure."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def label_of(trial: Trial) -> str:
 def statuses(
     cases: Sequence[FailureCase], estimates: Estimates, labs: Executor | None
 ) -> Iterator[TrialStatus]:
-    """Yield a row for each failure on the user's configuration, then for each that is retested with the latest fix.
+    """Yield a row for each failure on the user's configuration, then a row for each retest of the latest fix.
 
     A drill that the simulation proposed gets no row while it is still queued.
     """

@@ -2,7 +2,7 @@
 
 Each cell's downtime is compared with the downtime that the cluster manager's settings allow (the outage model). The
 runs are executed one at a time in this process, cell after cell. Each run has its own seed and keeps its directory
-of results (its store). It gets a fresh lab unless its cell names an existing one. A cell that cannot run is
+of results (its store). A run gets a fresh lab unless its cell names an existing lab. A cell that cannot run is
 skipped, and the reason is recorded. The file matrix.json is written after every cell, so the results so far survive
 an interruption.
 
@@ -99,7 +99,7 @@ class _Cell:
             reason = error.reason if isinstance(error, MissingExtraError) else error.message
             if isinstance(error, ClusterError):
                 verdicts.append(error_finding(error).verdict)
-            elif not isinstance(error, UnavailableError):  # a HostError is Outlast's failure
+            elif not isinstance(error, UnavailableError):  # a HostError: Outlast failed, not the cluster
                 verdicts.append(Verdict.UNKNOWN)
         return CellReport(
             *(self.source, self.spec.profile, self.drill.name, self.drill.title, self.spec.sync),

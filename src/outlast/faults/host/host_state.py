@@ -55,8 +55,8 @@ async def switch_off(cluster: Cluster, targets: Sequence[str]) -> None:
 async def power_back(cluster: Cluster, targets: Sequence[str]) -> None:
     """Undo a power-off: power on the hosts that are off, and start the services on all of them.
 
-    A host that is still on gets its network link reconnected. This is needed because ``power_off`` disconnects the
-    link first, and Outlast may have been killed right after that step.
+    ``power_off`` disconnects a host's network link before it cuts the power. If Outlast was killed between those
+    steps, the host is on but has no link. This function therefore reconnects the hosts that are still on.
     """
     for target in targets:
         host = cluster.lab.hosts[target]
@@ -73,8 +73,8 @@ async def bring_back(cluster: Cluster, targets: Sequence[str]) -> None:
     """Power on the hosts that are off, and start any services on the targets that are not running.
 
     If the host had to be powered on, starting its services counts as part of the boot. If it was already on,
-    starting them is recorded as manual intervention (the operator action ``start``). A run may require that some
-    hosts stay powered off or stopped, and those are left as they are.
+    starting them is recorded as manual intervention (the operator action ``start``). If the run requires a host to
+    stay powered off or stopped, that host is left as it is.
     """
     members = {member.name for member in cluster.spec.members()}
     restrictions = operator_log.restrictions_in(cluster.lab.folder)

@@ -150,8 +150,8 @@ def check_process(cluster: Cluster, node: str, process: str) -> None:
 def has_manager(cluster: Cluster, node: str) -> bool:
     """Return whether a host has a cluster manager.
 
-    Normally, a host with more than one process name has a manager, which is listed first. That does not hold for
-    a service, such as a proxy, that declares its own list of processes.
+    A host with more than one process name normally has a manager, and the first name is the manager's. The exception
+    is a service, such as a proxy, that declares its own processes. Such a service has no manager.
     """
     if isinstance(cluster, HasSealedHosts):
         return cluster.has_manager(node)

@@ -1,7 +1,7 @@
 """The authoritative list of a lab's network rules, and the code that applies it to the kernel.
 
-The table lives in the lab's network helper process. The rules therefore outlive the Outlast command that applied
-them, any other process can heal them, and they apply again when a host is powered back on. The kernel's
+The table lives in the lab's network helper process. A rule therefore outlives the Outlast command that applied it,
+and any other process can remove the rule. The rule also applies again when a host is powered back on. The kernel's
 configuration is always computed from the complete set of rules, never from a single change.
 """
 

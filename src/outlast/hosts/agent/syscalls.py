@@ -139,9 +139,7 @@ def sethostname(name: str) -> None:
 
 
 def map_user(inside: int, outside_uid: int, outside_gid: int) -> None:
-    """In a newly created user namespace, map one uid and one gid to ``outside_uid`` and ``outside_gid``.
-
-    Within the namespace, both ids have the value of the ``inside`` argument.
+    """In a new user namespace, make ``outside_uid`` and ``outside_gid`` both appear as the id ``inside``.
 
     An unprivileged process may map only its own ids, and may map its group only after denying setgroups.
     Source: user_namespaces(7).
@@ -154,9 +152,9 @@ def map_user(inside: int, outside_uid: int, outside_gid: int) -> None:
 def become_unprivileged(uid: int) -> None:
     """Switch to ``uid`` inside a new user namespace.
 
-    PostgreSQL refuses to run with euid 0, which is the euid both of root and of a lab's init process. Inside the
-    new namespace the process has ``uid``. Outside it the process keeps its original user, so no files need to be
-    copied or given a new owner.
+    PostgreSQL refuses to run with euid 0, but root and a lab's init process both have that euid. The switch applies
+    only inside the new namespace. Files are still accessed as the original user, so they need not be copied or given
+    a new owner.
     """
     outer_uid, outer_gid = os.geteuid(), os.getegid()
     unshare(CLONE_NEWUSER)

@@ -145,7 +145,7 @@ async def undo_start(lab_folder: Path) -> tuple[list[str], list[str]]:
 def _remove(resource: str) -> None:
     """Remove one of a project's resources. Raises HostError.
 
-    A container is stopped cleanly first, because its files may outlive it.
+    A container is stopped cleanly first, because the files that it writes may remain after it is removed.
     """
     kind, name = resource.split()
     with contextlib.suppress(MissingError):

@@ -5,10 +5,10 @@
 In a host's container, this is an agent that also manages the container's network (see agent/host_network.py).
 In the lab's own container, it is an agent that starts the port forwarder and the network helper process.
 
-A "line" is an open connection to a container's agent. The container exits when its line is closed, which ties its
-lifetime to the process at the other end. The lab's container holds a line to each host, so the hosts stop when it
-does. The Outlast process that created the lab holds a line to the lab's container, until it sends ``release`` to
-let the lab keep running on its own.
+A "line" is an open connection to a container's agent. A container exits when its line is closed, for example because
+the process at the other end has died. The lab's container holds a line to each host, so the hosts stop together with
+the lab's container. The Outlast process that created the lab holds a line to the lab's container. That process can
+send ``release`` to let the lab keep running without the line.
 """
 
 from __future__ import annotations

@@ -181,7 +181,8 @@ class NetnsLab(AgentLab[NetnsHost]):
             "-m",
             "outlast.hosts.netns.launch",
             str(self.folder),
-            # The init process may import numpy and then fork, so it must not start BLAS threads.
+            # The init process may import numpy and then fork. Forking is unsafe in a process with threads, so keep
+            # numpy's BLAS library from starting any.
             env={**os.environ, "OPENBLAS_NUM_THREADS": "1"},
             stdin=reader,
             stdout=asyncio.subprocess.PIPE,

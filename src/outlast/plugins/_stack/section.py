@@ -16,9 +16,9 @@ SETTABLE: Final = (
     *("name", "version", "user", "database", "dataset", "dataset_rows", "sample_rows", "data", "extensions"),
     *("ports", "ports_if_free", "clocks", "bin", "differences", "accept_differences"),
 )
-"""The keys of a cluster file that the user may set even if the lab runs the user's deployment files as written.
+"""The cluster file keys that the user may still set when a lab runs the user's own deployment files.
 
-Those files determine the other keys.
+The deployment files determine the other keys.
 """
 OWN_BUILDS: Final = ("postgres", "patroni", "etcd")
 """The programs that ``--bin`` can replace."""
@@ -84,14 +84,14 @@ class StackFacts(TypedDict):
         cluster: The name of the cluster that the user selected from the files. The key is absent if the user
             selected none.
         patch: The diffs that are applied to the lab's copies of the files, by path. They hold an assessment's fix.
-        gap: The first difference that may make the cluster fail in the lab although it works in production, or "".
-        unobserved: What ``outlast collect`` did not observe on the user's hosts, so that the lab had to assume it,
-            or "".
+        gap: The first difference between the lab and production that could make the cluster fail only in the lab, or
+            "".
+        unobserved: The facts that the lab had to assume because ``outlast collect`` did not observe them, or "".
         versions: The versions of the lab's programs. They are added when the lab is created.
         manager: The cluster manager: ``patroni``, ``repmgr``, ``pgpool``, or ``streaming`` if there is none. Among
             other things, it selects the rules by which logs are interpreted.
-        entry: The connection string of the clients' entry point, without a user. It names a database only if a pooler
-            has an alias for it.
+        entry: The connection string of the clients' entry point, without a user. The string names a database only if
+            a pooler has an alias for the database.
         read_ports: The facts about each HAProxy read port, by ``HOST:PORT``.
         ignore: The review rules that are turned off.
         names: The IP address of each host name.

@@ -85,7 +85,7 @@ def _named_in(host: StackHost, directory: str, text: str) -> Iterator[str]:
         path = posixpath.normpath(posixpath.join(directory, word.lstrip("-")))
         name = posixpath.basename(path)
         if word.lstrip("-").startswith("/"):
-            # Match by suffix, because a variable may precede the path, as in ${BASE}/bin/check.sh.
+            # The word may be only the end of a path, as /bin/check.sh is in ${BASE}/bin/check.sh. So match by suffix.
             endings.add(path)
         else:
             endings |= {f"/{name}", f"/{name}.py", f"/{name}.service"}

@@ -81,7 +81,7 @@ async def _machines_and_failover(cluster: AttachedServers) -> list[Diagnosis]:
 
 
 async def _machine(machines: Machines, node: str) -> Diagnosis:
-    """Start Outlast's remote agent on a node's machine, and report what it can do there and the clock offset."""
+    """Start Outlast's remote agent on a node's machine. Report the agent's abilities and the clock offset."""
     what = f"machine of {node}"
     try:
         offset_s, error_s = await (await machines.agent(node)).clock_offset()

@@ -152,7 +152,7 @@ async def _settle_identity(found: _Findings) -> None:
 
 
 async def _ask_for_listed(dsn: str, found: _Findings) -> bool:
-    """Ask the endpoint at ``dsn`` for a manager's list of nodes, and add them to ``found`` unless it has members.
+    """If ``found`` has no members yet, fill them in from a manager's node list at the endpoint ``dsn``.
 
     Return True if the endpoint turned out to be a proxy rather than a PostgreSQL server.
     """
@@ -274,8 +274,8 @@ def _node(node: NodeView, listed: Sequence[ListedMember]) -> AttachedNode:
 def _reachable_api(node: NodeView, member: ListedMember, listed: Sequence[ListedMember]) -> str:
     """Return a member's API URL, or "" if that URL may not lead to the member from this machine.
 
-    That is the case if the server and some member's API were reached on localhost, through forwarded ports, but this
-    member's URL is not local. The URL then belongs to another network, and from here it may lead to another host.
+    Ports are assumed to be forwarded if both the member's server and at least one API URL are on localhost. A
+    non-local URL then belongs to the remote network. From this machine, that URL may lead to a different host.
     """
     forwarded = [
         member.api for member in listed if member.api and is_local(urlsplit(member.api).hostname or "")

@@ -52,8 +52,8 @@ async def update_file(
 ) -> tuple[AttachedSpec, list[str]]:
     """Merge a discovered cluster into its existing file. Return the cluster to attach, and notes for the user.
 
-    Discovering a cluster again never grants new permissions. The result keeps an ``allow`` entry of the file only if
-    the cluster is already attached with that entry.
+    Discovering a cluster again never grants new permissions. An ``allow`` entry in the file is part of the result
+    only if the currently attached cluster already has that permission.
 
     Raises ConfigError, and leaves the file unchanged, if the file does not describe the same cluster.
     """
@@ -137,8 +137,8 @@ def _changes(
         "compose": found.compose or old.compose,
         "clients": old.clients or found.clients,
         "connection": {
-            # A new address may come from a manager and not from the user. In that case, add the connection options
-            # that discovery chose, which forbid sending a cleartext password to it.
+            # A new address may come from a manager and not from the user. If there is a new address, add the
+            # connection options that discovery chose. Those options forbid sending a cleartext password.
             **(found.connection if found.compose or _places(found) - _places(old) else {}),
             **old.connection,
             **{key: value for key, value in found.connection.items() if stated.states(key, value)},
@@ -224,8 +224,8 @@ def _counterpart(
 ) -> AttachedNode | None:
     """Return the discovered server that corresponds to a node in the file, or None.
 
-    A server at the node's address is preferred. Otherwise it is a server that has the node's name and an address that
-    is not in the file.
+    The first choice is a server at the node's address. The second is a server with the node's name, unless the file
+    already lists that server's address.
     """
     taken = {(node.host, node.port) for node in old}
     at_address = (

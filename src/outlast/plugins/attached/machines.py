@@ -38,7 +38,7 @@ from outlast.timeout_scaling import scaled, unscaled
 from outlast.units import NS_PER_S
 
 HERE: Final = "this machine"
-"""The name for the machine that runs Outlast, and with it the hooks: the user's own commands for faults.
+"""The name for the machine that runs Outlast. The hooks (the user's own commands for faults) run there too.
 
 This machine has an agent process too, which undoes the hooks' faults if Outlast is killed.
 """
@@ -58,9 +58,9 @@ SELECT pg_backend_pid(), inet_client_port(), host(inet_server_addr()), current_s
 class MachineFacts:
     """How a machine is reached, and what Outlast's agent can do on it.
 
-    ``address`` and ``port`` are where the other machines reach its PostgreSQL server, or its sshd if it runs no
-    database node. ``net_admin`` is whether the agent has CAP_NET_ADMIN, ``network`` identifies the agent's network
-    namespace, and ``ssh_ports`` are the server ports of its SSH sessions.
+    The other machines reach this machine's PostgreSQL server at ``address`` and ``port``. On a machine without a
+    database node, the two fields refer to sshd. ``net_admin`` is whether the agent has CAP_NET_ADMIN. ``network``
+    identifies the agent's network namespace. ``ssh_ports`` are the server ports of the agent's SSH sessions.
     """
 
     data_directory: str
@@ -186,7 +186,7 @@ class Machines:
         )
 
     async def client_dsns(self, dsn: str) -> list[str]:
-        """Return one variant of ``dsn`` for each client machine, which connects through that machine. Raises HostError.
+        """For each client machine, return a variant of ``dsn`` that connects through that machine. Raises HostError.
 
         Only ``hostaddr`` differs, so certificates and password files are still matched against the host name.
         """
@@ -344,10 +344,10 @@ class Machines:
     def ssh_callers(self, name: str) -> tuple[set[int], list[tuple[str, int]]]:
         """Return the SSH server ports and SSH clients that a packet filter on a machine must let through.
 
-        Each client is an address and a port, where port 0 means any. Outlast may need a second SSH session to undo a
-        fault, so any port at its address is allowed. If Outlast connects through one of the cluster's hosts, only
-        the current session's port is allowed, because that host's other connections must be blocked. See
-        ``ruleset.silence_table``.
+        Each client is an address and a port, where port 0 means any. Normally, every port at Outlast's address is
+        allowed, because Outlast may need a second SSH session to undo a fault. But Outlast may connect through one of
+        the cluster's hosts, whose other connections must be blocked. In that case, only the current session's port is
+        allowed. See ``ruleset.silence_table``.
         """
         sessions = self.states[name].sessions
         inside = {

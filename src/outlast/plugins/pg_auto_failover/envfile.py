@@ -39,7 +39,7 @@ _HEARTBEAT = "PG_AUTOCTL_HEARTBEAT_INTERVAL"
 _DEBUG = "PG_AUTOCTL_DEBUG"
 _KNOWN = (*_KEYS, *_AUTOCTL, _HEARTBEAT, _DEBUG)
 _NEAR_MISS = 0.8
-"""The similarity ratio from which an unknown key is reported as a misspelling of a known key.
+"""An unknown key is reported as a misspelling if its similarity to a known key is at least this ratio.
 
 The value is chosen so that APP_USR is reported and APP_PORT is not.
 """
@@ -85,8 +85,9 @@ class EnvSettings:
             # Imported here, because loading a cluster file must not import the database driver.
             from outlast.plugins.pg_auto_failover.settings import health_check_rules
 
-            # The user's pg_hba rules precede the lab's rules. Repeat the rules for the monitor's health check role
-            # before the new line. Otherwise, the new line would admit that role, whose password is public.
+            # The monitor's health check role has a public password, so the lab's pg_hba rules admit that role only
+            # from the monitor. The new line comes before the lab's rules and would bypass them. So repeat those rules
+            # before the new line.
             guard = health_check_rules(spec) if spec.system == "pg_auto_failover" else []
             line = f"host all all {self.pg_hba_cidr} scram-sha-256"
             postgresql = replace(POSTGRESQL.of(spec), pg_hba=(*POSTGRESQL.of(spec).pg_hba, *guard, line))

@@ -111,8 +111,8 @@ class PgpoolCluster(BalancedServers):
     async def _detach(self, node: str) -> None:
         """Detach a standby, and wait until that has taken effect.
 
-        Pgpool-II acknowledges a detach before performing it. If the detach ran after the next attach, the
-        node would stay detached forever.
+        Pgpool-II acknowledges a detach before performing it. Without the wait, a later attach could overtake the
+        detach, and the node would stay detached forever.
         """
         if await self.balancers.backends() is None:
             return
@@ -177,7 +177,7 @@ class PgpoolCluster(BalancedServers):
                 wish.unlink(missing_ok=True)
 
     async def _leads(self, wanted: Callable[[str | None], bool], who: str) -> str:
-        """Wait until the primary satisfies ``wanted`` and Pgpool-II has detected it. Return the primary."""
+        """Wait until the primary satisfies ``wanted`` and Pgpool-II knows that node as the primary. Return the node."""
         primary: str | None = None
 
         async def unmet() -> str:

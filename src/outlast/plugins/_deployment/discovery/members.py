@@ -49,8 +49,8 @@ class ClusterMember:
         store_section: The section of the file that configures the DCS, or "".
         version: The major version of PostgreSQL that occurs in ``bin_dir`` or ``data_dir``, or "".
         is_standby: Whether the member bootstraps a standby cluster, or None if it has no ``bootstrap.dcs``.
-        project: The Compose file that starts the member, or the directory that holds its host's subdirectory, or
-            "".
+        project: The path of the Compose file that starts the member. If each host has its own directory, this is the
+            parent of those directories. Otherwise it is "".
         service: The member's name in that project.
         variables: The container's environment variables whose values the project sets.
     """
@@ -114,7 +114,7 @@ def read_member(file: FoundFile, variables: Mapping[str, str]) -> ClusterMember:
 def broken_member(file: FoundFile) -> ClusterMember:
     """Return a member from the keys that can be salvaged from a patroni.yml that does not parse.
 
-    The review must report the broken file as part of its cluster.
+    Those keys identify the file's cluster, so that the review of that cluster can report the broken file.
     """
     code = "\n".join(part.code for part in (file, *file.fragments))
     stated = dict(re.findall(r"""(?m)^(scope|namespace|name):[ \t]*["']?([^\s"']+)""", code))

@@ -19,7 +19,7 @@ from outlast.plugins._deployment.services import HostService
 _KINDS: Final = {"repmgrd": "repmgr", "postgres": "postgresql"}
 """The name of each program's file format, for the programs whose format has a different name."""
 _RUN_BY_A_SHELL: Final = ("postgresql", "repmgr", "pgpool", "haproxy", "script")
-"""The file formats whose commands are started with system() or execvp().
+"""The formats of the files whose configured commands are run through system() or execvp().
 
 Both functions fall back to sh if the kernel cannot execute a file, such as a script without a ``#!`` line.
 """

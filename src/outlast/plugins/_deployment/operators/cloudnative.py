@@ -25,7 +25,7 @@ from outlast.plugins._deployment.operators.resource import ResourceValues, Unkno
 SYNCHRONOUS: Final = ("spec", "postgresql", "synchronous")
 OBJECT_STORE: Final = ("spec", "backup", "barmanObjectStore")
 NODE_LOSS_NOTICED_S: Final = (40, 55)
-"""The earliest and latest time, in seconds, at which a lost node's pods become unready by Kubernetes's defaults."""
+"""The minimum and maximum seconds until a lost node's pods become unready, with Kubernetes's default settings."""
 STATUS_TIMEOUT_S: Final = 30
 """How many seconds the operator waits for an unreachable instance. It polls all instances before it acts."""
 PROMOTION_S: Final = 15
@@ -277,10 +277,11 @@ class CloudNativeCluster(OperatedCluster):
     def unscheduled_archive(self) -> FileSetting | None:
         """The WAL archive's section if no ScheduledBackup takes base backups, or else None.
 
-        Any ScheduledBackup that may belong to this cluster counts as taking them. If the user passed individual files
-        instead of a directory, the ScheduledBackup may be in a file that was not passed, so the result is None. The
-        exception is when the files include a ScheduledBackup with a wrong cluster name (``stray_backup``), which was
-        probably meant for this cluster.
+        The result is None if any ScheduledBackup may belong to this cluster.
+
+        It is also None if the user passed individual files instead of a directory, because the user may have left out
+        the ScheduledBackup. This does not apply if a ScheduledBackup has a wrong cluster name (``stray_backup``),
+        because that backup was probably meant for this cluster.
         """
         if self.scheduled_backups or self.values.is_left_out or "ScheduledBackup" in self.unread_text:
             return None
@@ -316,7 +317,7 @@ class CloudNativeCluster(OperatedCluster):
     def missing_store(self) -> FileSetting | None:
         """The setting that names a missing ObjectStore, or None.
 
-        The store counts as missing only if the cluster's directory has other ObjectStores.
+        The result is None unless the cluster's directory defines at least one ObjectStore.
         """
         if not self._in_own_directory("ObjectStore") or "kind: ObjectStore" in self.unread_text:
             return None
@@ -332,7 +333,7 @@ class CloudNativeCluster(OperatedCluster):
     def _possible_backups(self) -> list[ResourceValues]:
         """Return the ScheduledBackups that may name this cluster.
 
-        Namespaces are ignored, because an overlay may change them.
+        Namespaces are ignored, because a Kustomize overlay may change them.
         """
         backups = [values for values in self.resources if values.resource.kind == "ScheduledBackup"]
         try:
@@ -372,10 +373,10 @@ class CloudNativeCluster(OperatedCluster):
         return next((path for path in sources if self.values.at(*path, "name").text == name), ())
 
     def _shared_with(self, source: Path) -> FileSetting | None:
-        """Return this cluster's ``serverName`` setting if it archives to the same place as the recovery ``source``.
+        """Return this cluster's ``serverName`` setting if the cluster and the recovery ``source`` share an archive.
 
-        If ``source`` sets no ``serverName``, the default depends on how it reads the archive. With the Barman plugin,
-        it is this cluster's name. With the built-in ``barmanObjectStore``, it is the name of ``source``.
+        A source's ``serverName`` defaults to this cluster's name if the source uses the Barman plugin. It defaults to
+        the source's own name if the source uses the built-in ``barmanObjectStore``.
         """
         values, plugin, section = self.values, (*source, "plugin"), (*source, "barmanObjectStore")
         theirs = None

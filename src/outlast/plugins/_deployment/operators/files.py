@@ -19,7 +19,10 @@ _NAME: Final = re.compile(r".*\.(ya?ml|json)(\.(j2|jinja2?|tpl|tmpl|tftpl|templa
 
 
 def manifest_paths(listed: Sequence[ListedFile]) -> Iterator[str]:
-    """Yield the files that the user named, and the YAML and JSON files in directories that do not hold old copies."""
+    """Yield the files that the user named, and the YAML and JSON files in the user's directories.
+
+    Subdirectories that hold old copies are skipped.
+    """
     for file in listed:
         if not file.root or _may_be_manifest(file):
             yield file.path

@@ -1,6 +1,6 @@
-"""Finds the Compose keys that prevent a temporary copy of a project from being isolated from the original.
+"""Finds the Compose keys that would break the isolation between a project and its temporary copy.
 
-A key that Outlast does not know counts as such a key.
+An unknown key is assumed to break the isolation.
 
 Source: the Compose Specification's schema, and the output of ``docker compose config``.
 """

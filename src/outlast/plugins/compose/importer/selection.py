@@ -108,8 +108,8 @@ def select_cluster(members: Sequence[Classified], draft: Draft) -> list[Classifi
 def _groups(nodes: Sequence[Classified]) -> dict[str, list[Classified]]:
     """Group the nodes by cluster.
 
-    A node whose configuration names no cluster joins the cluster that the other nodes of the same system (such as
-    Patroni) name, if they name exactly one.
+    A node's configuration may name no cluster. If the other nodes of the same system (such as Patroni) name exactly
+    one cluster, the node joins that cluster.
     """
     groups: dict[tuple[str, str], list[Classified]] = {}
     for member in nodes:

@@ -112,8 +112,8 @@ def take_checksums_and_hba(container: Container, draft: Draft) -> None:
 def report_unseen(container: Container, draft: Draft, *facts: Fact) -> bool:
     """Warn, and mark ``facts`` as unknown, if the container has configuration that Outlast cannot read.
 
-    ``facts`` are properties of the cluster, such as its synchronous mode. They may be set in a missing file, in the
-    image, or in a script that is not in the project. Return whether a warning was given.
+    ``facts`` are properties of the cluster, such as its synchronous mode. The unreadable configuration may be a
+    missing file, the image, or a script that is not in the project. Return whether a warning was given.
     """
     is_stock = any(map(STOCK_IMAGE.fullmatch, container.repositories))
     if container.missing:

@@ -25,10 +25,10 @@ from outlast.plugins.postgres.importers.walk import Mapped, Walk
 from outlast.plugins.postgres.servers.access import REPLICATOR
 
 LIVE_CLAIM: Final = 99
-"""How strongly the output of ``patronictl show-config`` (the live configuration) shows that Patroni is the manager.
+"""The score of ``patronictl show-config`` output (the live configuration) as evidence that Patroni is the manager.
 
-Importers record such a score in ``Draft.claims``. No other kind of file gets this score, so it also tells later
-importers that the live configuration was read.
+Importers record such a score in ``Draft.claims``. No other kind of file gets this score. A later importer that finds
+this score therefore knows that the live configuration was read.
 """
 
 STANDBY_NAMES: Final = "synchronous_standby_names"
@@ -113,7 +113,8 @@ def _dcs_only_rule(name: str) -> _Rule | None:
 
     The rule holds the default, the validator and the first PostgreSQL version that has the parameter.
     """
-    with kept_umask():  # imported lazily: detecting a file's format does not need Patroni
+    # Import Patroni only here, because detecting a file's format does not need it.
+    with kept_umask():
         from patroni.postgresql.config import ConfigHandler
 
     rule: _Rule | None = ConfigHandler.CMDLINE_OPTIONS.get(name)

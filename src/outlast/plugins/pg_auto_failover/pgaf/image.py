@@ -37,7 +37,7 @@ _PASSWD: Final = f"root:x:0:0::/root:/bin/sh\ndocker:x:{POSTGRES_UID}:{POSTGRES_
 
 
 class PgafImage:
-    """The pg_autoctl and PostgreSQL builds with which one ``.pgaf`` test file runs, and the files for its hosts.
+    """Provides the pg_autoctl build, the PostgreSQL build and the hosts' files for one ``.pgaf`` test.
 
     The cluster spec's ``bin`` and ``version`` settings select the builds.
 
@@ -117,7 +117,8 @@ class PgafImage:
     def _certificates(self, member: PgafMember) -> dict[str, bytes]:
         """Return a member's keys and certificates, by path.
 
-        ``pg_autoctl node run`` copies the client's files to libpq's default location.
+        The client's key and certificate need not be in libpq's default location, because ``pg_autoctl node run``
+        copies them there.
         """
         if self._authority is None:
             return {}

@@ -88,7 +88,8 @@ def _prepare_host(config: WorkerConfig, env: dict[str, str], runtime: str, state
         syscalls.mount("none", "/", None, syscalls.MS_REC | syscalls.MS_PRIVATE)
         syscalls.mount(HOSTS_FILE, "/etc/hosts", None, syscalls.MS_BIND)
         for folder in {config.folder, env.get("HOME", "/")} - {"/"}:
-            with contextlib.suppress(OSError):  # the directory is hidden, or is read-only for the user too
+            # This fails if the directory is not visible in the lab, or is read-only outside the lab too.
+            with contextlib.suppress(OSError):
                 syscalls.mount(folder, folder, None, syscalls.MS_BIND | syscalls.MS_REC)
                 syscalls.set_read_only(folder, False, recursive=False)
     for name in ("HOME", "TMPDIR", "XDG_RUNTIME_DIR"):
@@ -176,7 +177,8 @@ def _run(config: WorkerConfig, file: Path, application: Application, env: dict[s
                 time.sleep(POLL_S)
         if not stopped.is_set():
             running.append(threads.submit(workers[0].run))
-            # These loops poll, because a signal that another thread receives does not wake this thread.
+            # Python runs signal handlers in this thread. A signal that is delivered to another thread would not
+            # interrupt a blocking wait here, so these loops poll.
             with _sending_requests(config, application, env):
                 while not stopped.is_set() and not drain.exists():
                     time.sleep(POLL_S)

@@ -1,4 +1,4 @@
-"""Tests, for the ``still_works`` check, of the features that a failover can break.
+"""The ``still_works`` check's tests of the features that a failover can break.
 
 They cover synchronous replication, WAL archiving, logical replication slots and the proxy ports for reads.
 """

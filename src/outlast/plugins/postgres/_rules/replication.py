@@ -39,8 +39,8 @@ _SLOT_LIMIT_MIN_MB: Final = 200
 def check_wal_level(deployment: Deployment) -> Iterator[Problem]:
     """Report ``wal_level = minimal``, except under Patroni, which ignores that value.
 
-    For 9.x, the fix sets ``hot_standby`` instead of ``replica``. That was the level's name before 9.6, and 9.6
-    still accepts it.
+    For 9.x, the fix sets ``hot_standby`` instead of ``replica``. ``replica`` exists only from 9.6, which still
+    accepts the old name.
     """
     for server in deployment.parameter_sets:
         if not server.has_patroni and server.choice("wal_level") == "minimal":
@@ -248,8 +248,8 @@ def _compared_servers(deployment: Deployment, name: str) -> dict[str, ServerPara
         return {
             node.name: ServerParameters.of(node) for node in deployment.nodes if node.parameters.root.file
         }
-    # It is unknown which node each file belongs to. A file may then be only a part of a server's configuration, so
-    # compare only the values that it sets explicitly, not the defaults.
+    # The files are not assigned to nodes, so a file may be only a part of a server's configuration. Another part
+    # could override a default. Compare only the values that a file sets explicitly.
     servers = {
         server[name].file: server
         for server in deployment.parameter_sets
@@ -282,7 +282,8 @@ def _compared_servers(deployment: Deployment, name: str) -> dict[str, ServerPara
 def check_apply_delay(deployment: Deployment) -> Iterator[Problem]:
     """Report a delayed standby that can be promoted. A separate rule covers servers under Patroni."""
     candidates = [node for node in deployment.nodes if node.may_lead]
-    # If no node may be promoted automatically, something else chooses the new primary, so no node is excluded.
+    # Exclude the nodes that the manager may not promote. If that applies to every node, exclude none, because
+    # something other than the manager then chooses the new primary.
     excluded = {node.parameters.host for node in deployment.nodes if candidates and not node.may_lead} - {""}
     for server in deployment.parameter_sets:
         is_delayed = not server.has_patroni and server.seconds("recovery_min_apply_delay")

@@ -143,10 +143,10 @@ class OomKill(Fault):
 
 
 class PostmasterOomKill(OomKill):
-    """Limits only the postmaster and its new children, to less memory than a backend needs to start.
+    """Sets a memory limit that is too low for a backend to start.
 
-    The kernel kills the largest of them. That is the postmaster, because the shared memory that it has touched
-    counts towards its size.
+    The limit applies only to the postmaster and its new children. The kernel kills the largest of these processes.
+    The postmaster is the largest, because the shared memory that it has touched counts towards its size.
     """
 
     name = "postmaster_oom_kill"

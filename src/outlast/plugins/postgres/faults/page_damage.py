@@ -116,8 +116,8 @@ class PageDamage(SqlFault):
 async def _settled_table(cluster: Cluster, target: str) -> str:
     """Return the file of the application's largest table, after making sure that its first page is not dirty.
 
-    The server then has no reason to write that page again, which would undo the corruption: the page is full, a read
-    has set its hint bits, and a checkpoint has flushed it. Raises HostError.
+    If the server wrote that page again, the write would undo the corruption. The server has no reason to do so: the
+    page is full, a read has set its hint bits, and a checkpoint has flushed it. Raises HostError.
     """
     database = cluster.spec.database
     found = await rows(cluster, target, _TABLE, database=database)

@@ -98,8 +98,8 @@ class Walk:
         for leaf in list(self._leaves(self.get_unseen(*path), path)):
             self._seen.add(leaf)
             secret = any(is_secret(str(part)) for part in leaf)
-            # Do not print a key that has no value and is a secret or is next to one. An unquoted brace or comma can
-            # turn a password, or the end of one, into such a key.
+            # In YAML, an unquoted brace or comma can turn all or part of a password into a key without a value. So do
+            # not print a key without a value if that key or one of its siblings names a secret.
             siblings = self.get_unseen(*leaf[:-1])
             is_stray = self.get_unseen(*leaf) is None and (
                 secret or (isinstance(siblings, dict) and any(map(is_secret, siblings)))

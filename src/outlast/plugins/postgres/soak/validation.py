@@ -97,7 +97,7 @@ class Validation:
 
     Attributes:
         nodes: The counts of each node, or None for a node that did not respond.
-        wrong: One sentence for each difference between nodes or from the acknowledged writes.
+        wrong: One sentence for each mismatch, either between nodes or between a node and the acknowledged writes.
         unseen: What could not be compared, and why.
         ill: The nodes that are unhealthy.
         took_s: The duration of the last attempt, from querying the primary for its newest rows to receiving the
@@ -130,7 +130,8 @@ class Validation:
 def not_healthy(view: ClusterView, names: Iterable[str]) -> tuple[str, ...]:
     """Return the nodes whose server or manager does not respond.
 
-    If both respond, a standby counts as healthy even if the primary does not list it or there is no primary.
+    A standby whose server and manager both respond is not returned, even if the primary is missing or does not list
+    that standby.
     """
     nodes = [view.node(name) for name in names]
     return tuple(
@@ -270,7 +271,7 @@ class Validator:
         return said
 
     async def _left_behind(self, name: str, primary: str, place: Mapping[str, int]) -> list[str]:
-        """Describe the rows in which a lagging node differs from the primary, among the rows that it has replayed."""
+        """Describe how a lagging node's rows differ from the primary's. Rows that it has yet to replay are ignored."""
         try:
             ((newest, updated, _),) = await self._ask(name, _OWN_MARKS)
             upto = {

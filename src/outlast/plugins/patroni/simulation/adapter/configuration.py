@@ -56,7 +56,10 @@ class ServerConfigHandler:
         self._upstream = self._server.settings.upstream if self._server.in_recovery else None
 
     def reload_config(self, _config: object, sighup: bool = False) -> None:
-        """In strict mode, set a placeholder ``synchronous_standby_names`` if it is unset, so that commits wait."""
+        """In strict synchronous mode, set ``synchronous_standby_names`` to a placeholder if it is unset.
+
+        Commits then wait even though there is no synchronous standby.
+        """
         modes = self._global_config
         if modes.is_synchronous_mode and modes.is_synchronous_mode_strict and self._standby_names is None:
             self.set_synchronous_standby_names(self._strict_placeholder)

@@ -11,7 +11,7 @@ _FIRST_RETRANSMISSION_S: Final = 0.2
 _SILENCE_MAX_S: Final = 10.0
 """The longest simulated interval between TCP retransmissions, in seconds.
 
-The model assumes that a packet from the peer ends the exponential backoff within this time.
+Real TCP backs off for longer. The model assumes that a packet from the peer ends the backoff within this time.
 """
 
 

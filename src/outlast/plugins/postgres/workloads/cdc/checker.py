@@ -1,4 +1,4 @@
-"""Checks that a CDC consumer receives each acknowledged table row exactly once and in order, and no phantom rows.
+"""Checks that a CDC consumer receives each acknowledged row exactly once and in order, and receives no phantoms.
 
 The checker compares the consumer's recorded events with the acknowledged writes and the final read. A row is out
 of order if it was acknowledged before another row's insert began, but arrives after that other row. The cause of
@@ -32,7 +32,10 @@ from outlast.plugins.postgres.workloads.cdc import CDC
 from outlast.units import format_lsn
 
 _UNUSABLE_SLOT: Final = "55000"
-"""The SQLSTATE object_not_in_prerequisite_state. An invalidated slot is only one of its causes."""
+"""The SQLSTATE object_not_in_prerequisite_state.
+
+An invalidated slot is only one of its causes, so ``_is_invalidation`` checks the message too.
+"""
 _PENDING: Final = "pending"
 
 
