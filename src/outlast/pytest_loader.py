@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 def pytest_addhooks(pluginmanager: pytest.PytestPluginManager) -> None:
     """Register the plugin. If the old Holdfast release is installed, its pytest plugin is replaced.
 
-    ``-p no:holdfast`` disables this plugin too, unless another plugin with that name is installed.
+    ``-p no:holdfast`` also disables Outlast's plugin, unless another plugin named ``holdfast`` is installed.
     """
     if is_former_release_installed():
         # Register a placeholder under the old plugin's name, so that pytest does not load that plugin. Blocking the

@@ -1,7 +1,7 @@
 """Starts a cluster in a new lab, and removes it. ``lookup.py`` finds a running lab again.
 
-A lab's directory is created first and removed last, so that the lab can be found and removed even if Outlast
-was killed. See ``hosts/state.py``.
+Outlast finds a lab by its directory, so the directory is created first and removed last. The lab can then be found and
+removed even if Outlast was killed. See ``hosts/state.py``.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ def missing_extra(spec: ClusterSpec) -> MissingExtraError | None:
 
 
 def check_spec(spec: ClusterSpec) -> None:
-    """Raise early the errors of ``bring_up`` that can be detected without a lab and without the cluster's programs."""
+    """Validate the spec before ``bring_up``, with the checks that need neither a lab nor the cluster's programs."""
     if (error := missing_extra(spec)) is not None:
         raise error
     system(spec.system).check(spec)
@@ -83,7 +83,7 @@ def check_spec(spec: ClusterSpec) -> None:
 
 
 async def provide_programs(spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
-    """Download the programs that the cluster needs, if that is allowed, and return the spec to start in ``folder``.
+    """Download the programs that the cluster needs, if downloads are allowed, and return the updated spec.
 
     Raises:
         UnavailableError: A program is still missing.
@@ -202,7 +202,7 @@ async def bring_up(
     keep: bool,
     passwords: Mapping[str, str] | None = None,
 ) -> BringUp:
-    """Start a cluster in a new lab. After any failure or cancellation, nothing is left behind.
+    """Start a cluster in a new lab. After a failure or cancellation, the lab is removed.
 
     Args:
         keep: Whether the lab keeps running after this process exits.
@@ -279,7 +279,7 @@ async def _beside(cluster: Cluster, progress: Progress) -> None:
 async def dry_lab(spec: ClusterSpec) -> AsyncIterator[Cluster]:
     """Yield an unstarted cluster in a lab without hosts, so that the caller can ask which faults would work on it.
 
-    The lab is real, so that this user's kernel permissions are tested instead of guessed.
+    The lab is really created, which tests what the kernel allows this user to do.
 
     Raises:
         UnavailableError: The kernel does not allow labs at all.

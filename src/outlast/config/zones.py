@@ -68,7 +68,7 @@ class LinkSpec:
 
 
 def link_ends(zones: Zones) -> dict[str, tuple[str, str]]:
-    """Map the name of every possible link to its two zones. Both ``a-b`` and ``b-a`` are included."""
+    """Map the link name of each pair of zones to those two zones. Both ``a-b`` and ``b-a`` are included."""
     return {"-".join(ends): ends for ends in permutations(zones, 2)}
 
 
@@ -105,7 +105,7 @@ def check_zones(zones: Zones, links: Mapping[str, LinkSpec], members: Sequence[s
 
 
 def zone_targets(zones: Zones) -> dict[str, tuple[str, ...]]:
-    """Map every fault target that refers to zones to those zones: one for ``zone:a``, two for ``link:a-b``."""
+    """Map each ``zone:a`` fault target to its zone, and each ``link:a-b`` target to its two zones."""
     return {
         **{f"{ZONE}{zone}": (zone,) for zone in zones},
         **{f"{LINK}{name}": ends for name, ends in link_ends(zones).items()},

@@ -39,7 +39,8 @@ asyncio.run(main(attach(sys.argv[1])))
 _PASSWORD_LENGTH_MIN: Final = 12
 """The minimum length of the passwords that are searched for in files.
 
-A shorter password was chosen by the user, and could match unrelated content by chance.
+Shorter passwords could match unrelated content by chance. Generated passwords are long enough, so this skips only
+passwords that the user chose.
 """
 
 

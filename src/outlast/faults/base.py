@@ -210,15 +210,15 @@ class Fault(MayBeUnavailable[Cluster], ABC):
 
     @abstractmethod
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Return whether the fault took effect. Probe the target; never rely on what ``act`` did."""
+        """Return whether the fault took effect. Probe the target, even if ``act`` succeeded."""
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """Return how the fault has ended on the injection's single target, or None while it is still active.
 
         This is called for each target in turn, about once a second, so it must be cheap and must not disturb
-        the cluster. The default calls ``effective``. Override it if ``effective`` is too expensive or
-        intrusive for that, or if the cluster can end the fault by itself. Raises HostError if the state
-        cannot be determined.
+        the cluster. The default calls ``effective``. Override this method if ``effective`` is too expensive or
+        intrusive to poll, or if the cluster can end the fault by itself. Raises HostError if the state cannot be
+        determined.
         """
         if not self.lasts:
             return End(Ending.COMPLETED, "")
@@ -226,7 +226,7 @@ class Fault(MayBeUnavailable[Cluster], ABC):
         return End(Ending.LEAKED, effect.words) if effect.bit is False else None
 
     def _end_found_by_healing(self, injection: Injection) -> End | None:
-        """After ``heal``, return how the fault had already ended by itself, or None if it had not.
+        """Return how the fault ended if ``heal`` found that it was already over, or else None.
 
         Override this for a fault whose early end can be detected only while healing it.
         """

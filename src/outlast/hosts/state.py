@@ -1,4 +1,4 @@
-"""Locates the state directory and the cache directory, where Outlast keeps everything that it creates.
+"""Locates the state directory and the cache directory, where Outlast keeps labs, runs and cached files.
 
     STATE/labs/<lab>/    a running lab: host files, sockets and specification; removed with the lab
     STATE/runs/<run>/    a stored run; kept until the user deletes it

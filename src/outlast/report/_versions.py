@@ -37,7 +37,7 @@ def versions_line(versions: Mapping[str, str]) -> str:
 
 
 def unobserved_in(cluster: Mapping[str, object]) -> str:
-    """Return the lab's assumptions about the user's hosts from a stored cluster document, or "" if it has none."""
+    """Return a stored cluster document's assumptions about the user's hosts, or "" if it has none."""
     section = cluster.get("stack")
     return str(section.get("unobserved", "")) if isinstance(section, Mapping) else ""
 

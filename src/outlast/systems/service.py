@@ -35,7 +35,7 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
         relays_tls: Whether clients make TLS connections to the nodes through the service's address, so that the
             nodes' certificates must include that address.
         runs_operator_scripts: Whether scripts on the service's host repair the cluster as a human operator would.
-            If so, a run also writes to that host which of these actions it forbids.
+            If so, each run tells the scripts which repairs are forbidden.
         examinations: The checks that ``outlast doctor --lab`` runs in a lab with this service, by display name.
         monitors: Whether this is a monitoring service. A suite with the ``watched`` option adds all such services
             to its clusters.
@@ -118,7 +118,7 @@ SERVICES: Final[Registry[Service]] = Registry("services", Service, named_by="kin
 
 
 def with_kinds(spec: ClusterSpec, kinds: Iterable[str]) -> ClusterSpec:
-    """Return the spec with one new service for each of ``kinds`` that it has no service of yet."""
+    """Return the spec with a service added for each of ``kinds`` that is missing."""
     taken = {member.name for member in spec.members()}
     added = []
     for kind in kinds:

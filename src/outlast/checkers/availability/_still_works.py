@@ -16,8 +16,8 @@ from outlast.history.history import History
 class StillWorks:
     """Compares the cluster's features, such as logical slots, after the recovery with their state before the faults.
 
-    A failure of this check is never blamed on an overloaded machine. On such a machine, the run has already given
-    the features extra time to recover.
+    A failure of this check is never blamed on an overloaded machine, because the run already allows for overload by
+    giving the features extra time to recover.
     """
 
     name: ClassVar[str] = STILL_WORKS

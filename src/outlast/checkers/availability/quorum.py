@@ -80,10 +80,9 @@ class NoMajority:
     name: ClassVar[str] = "accepted_without_majority"
 
     def check(self, history: History, deadline: int) -> Finding:
-        """Count the writes. O(n · windows).
+        """Count the writes that were invoked and acknowledged while there was no majority. O(n · windows).
 
-        The verdict is ``invalid`` if the majority was never lost, or if no operation was attempted while it
-        was.
+        The verdict is ``invalid`` if the majority was never lost, or if no operation was attempted without a majority.
         """
         windows = windows_without_majority(history)
         if not windows:

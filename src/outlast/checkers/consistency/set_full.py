@@ -1,9 +1,8 @@
 """Finds lost, stale, unexpected and duplicated elements in a history in which each read returns the whole set.
 
-An element is *known* from the time at which its add was acknowledged or a read that saw it returned. A read
-*misses* the element if it began after that time and does not return it, unless a remove may have taken effect by
-then. A missed element is stale if the final read returned it, or if a read that completed after the last miss began
-did. Otherwise it is lost.
+An element becomes *known* when its add is acknowledged, or when a read returns it. A read that begins later and lacks
+the element *misses* it, unless a remove may already have taken effect. A missed element is stale if it reappears, and
+lost otherwise. To reappear, it must be in the final read or in a read that completed after the last miss began.
 
 Each read is compared with all elements, so the cost is O(reads · elements).
 

@@ -1,9 +1,9 @@
 """Estimates when each transaction committed. ``guessed_order`` uses this to guess the order of each key's writes.
 
-A transaction takes effect between its invocation and its acknowledgement, after the versions that it read were
-written and before they were overwritten. The algorithm propagates these bounds for a few rounds, because each
-bound narrows other bounds. On a database that respects real time, sorting a key's writers by their latest
-possible commit time gives nearly the right order. The cost is O(m log m).
+A transaction takes effect between its invocation and its acknowledgement. At that moment, each version that it read has
+been written and not yet overwritten. The algorithm propagates these bounds for a few rounds, because each bound narrows
+other bounds. On a database that respects real time, sorting a key's writers by their latest possible commit time gives
+nearly the right order. For m reads and writes, the cost is O(m log m).
 
 The estimates do not have to be correct, because ``guessed_order`` finds and repairs any errors.
 
@@ -132,7 +132,8 @@ def _overwritten(a: Accesses, committed: _Bounds, never: int) -> I64:
     first, last = committed.first[a.writer], committed.last[a.writer]
     order = np.argsort(a.key * span + first, kind="stable")
     codes = (a.key * span + first)[order]
-    # Compute the minimum of ``last`` from each position to the end of its key, as a reversed running maximum.
+    # Compute the minimum of ``last`` from each position to the end of its key. This is a reversed running maximum of
+    # ``span - last``, with an offset for each key that keeps the keys apart.
     least = (
         span
         - np.maximum.accumulate(((a.key.max(initial=0) - a.key) * span + span - last)[order][::-1])[::-1]

@@ -4,8 +4,8 @@ The levels correspond to the literature as follows:
 
 - read-uncommitted, read-committed and serializable are Adya's PL-1, PL-2 and PL-3.
 - cursor-stability is PL-CS. Every read of a key before a write of that key is treated as a cursor read.
-- repeatable-read is Adya's PL-2.99, not SQL's level. It forbids every cycle of item dependencies. Reads here
-  always name their keys, so every cycle that is found is of that kind.
+- repeatable-read is Adya's PL-2.99, not SQL's level. It forbids every cycle of item dependencies. The histories have no
+  predicate reads, so all of their dependencies are item dependencies.
 - snapshot-isolation is generalized snapshot isolation, in which a snapshot may be stale. It forbids cycles
   that do not have two adjacent anti-dependencies.
 
@@ -38,7 +38,7 @@ anti-dependency. G-nonadjacent has several, of which no two are adjacent, and G2
 VARIANTS: Final = ("", "-process", "-realtime")
 """The suffixes of a cycle's name, which show the edges that the cycle needs besides data dependencies.
 
-They stand for no further edges, process (session) order and real-time order.
+"" means no other edges, ``-process`` means session order, and ``-realtime`` means real-time order.
 """
 
 _READ_UNCOMMITTED = frozenset({"G0", "duplicate-elements", "reordered-appends", "garbage-read"})
@@ -127,7 +127,7 @@ Levels that are not listed need no search for a version order.
 INFERRED: Final = {
     level: split_variant(anomaly)[1] for level, anomaly in ORDERS.items() if split_variant(anomaly)[1]
 }
-"""For each level in ``ORDERS`` that requires session or real-time order, the suffix ``-process`` or ``-realtime``.
+"""Maps a level in ``ORDERS`` to ``-process`` or ``-realtime``, if the level requires session or real-time order.
 
 At these levels, the checker also uses the session or real-time order to infer the order of versions.
 """

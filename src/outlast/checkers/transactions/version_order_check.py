@@ -83,9 +83,9 @@ def search_order(finding: Finding, history: OpenOrder, consistency: str, deadlin
     until = min(deadline, now_ns() + int(SEARCH_S * NS_PER_S))
     for component in components:
         # First look for a serial order that respects real time. That search has few choices to try, and such an
-        # order satisfies every isolation level. For cursor stability, look for an order that is only cursor-stable
-        # and respects real time. That level lets a transaction read two versions of a key, which no serial order
-        # allows.
+        # order satisfies every isolation level. Cursor stability, however, lets a transaction read two versions of a
+        # key, which no serial order allows. For that level, first look for a cursor-stable order that respects real
+        # time.
         strongest = "no-cursor-order" if base == "no-cursor-order" else "no-serial-order"
         answer = _search(history, component, f"{strongest}-realtime").run(until)
         if answer is False and anomaly != "no-serial-order-realtime":

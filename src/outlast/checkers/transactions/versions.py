@@ -1,4 +1,4 @@
-"""Recovers the order in which a list's elements were appended from the reads of that list.
+"""Uses the reads of a list to recover the order in which its elements were appended.
 
 A read of a list shows the list's entire history. The read with the most elements therefore gives the key's
 version order, and every other read should be a prefix of it. The cost is O(m log m), plus the size of the reads.

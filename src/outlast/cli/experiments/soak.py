@@ -230,8 +230,8 @@ def _never_began(diary: Diary, reason: str, as_json: bool) -> int:
 class _Progress:
     """The progress line.
 
-    On a terminal, it is updated in place below the other output. Otherwise, one in ``PLAIN_EVERY`` updates is
-    printed.
+    On a terminal, it is updated in place below the other output. Without a terminal, only one update in every
+    ``PLAIN_EVERY`` is printed.
     """
 
     def __init__(self) -> None:

@@ -201,7 +201,7 @@ def describe_rule(name: str) -> Description:
 def _in_general(text: str, usual: Mapping[str, str]) -> str:
     """Fill in the placeholders of a rule's message template, for display without a specific finding.
 
-    Each placeholder gets its typical value from ``usual``, or else its own name in capitals.
+    ``usual`` holds typical values. A placeholder that it does not list is shown as its name in capitals.
     """
     parts = ((words, field or "") for words, field, _, _ in Formatter().parse(text))
     return "".join(words + usual.get(field, field.upper()) for words, field in parts)

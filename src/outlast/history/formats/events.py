@@ -41,8 +41,8 @@ Their operations get the process number -1, and are not assumed to come from one
 _QUESTIONS: Final = frozenset({"read", "get", "dequeue", "pop", "drain", "acquire", "release", "generate"})
 """The functions that are invoked without an argument.
 
-If the invocation of such a function has a pair as its value, the pair cannot be an argument. It must be ``[key
-nil]``, Jepsen's way to name the key in a history with several keys.
+If such an invocation has a pair as its value, the pair must be ``[key nil]``. That is how Jepsen names the key in a
+history with several keys.
 """
 
 

@@ -1,8 +1,8 @@
 """Reads Jepsen's events in the JSON form that elle-cli accepts: objects in one array, or one after another.
 
-``type``, ``f`` and the functions of micro-operations are keywords in EDN and strings in JSON. An object key
-that looks like an integer is read as one, because JSON has no integer keys. A process called "nemesis" is not
-a client. Source: ligurio/elle-cli, cli.clj read-json-history.
+JSON has strings where EDN has keywords: in ``type``, ``f`` and the function of each micro-operation. An object key that
+looks like an integer is read as one, because JSON has no integer keys. A process called "nemesis" is not a client.
+Source: ligurio/elle-cli, cli.clj read-json-history.
 """
 
 from __future__ import annotations

@@ -2,8 +2,8 @@
 
 This is the vectorised equivalent of ``EventPairer``.
 
-A stable sort by process finds the previous event of each event's process. A completion is paired with that
-previous event if the previous event is an invocation. The cost is O(n log n) for n events.
+A stable sort by process puts each event after the previous event of the same process. A completion is paired with the
+event before it, if that event is an invocation. The cost is O(n log n) for n events.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ class _EventPairs:
     """Matches each completion with its invocation.
 
     Internally, every process is an integer. A process that the history identifies by a number keeps that number.
-    Any other process gets the sum of the constant NONE and its index in ``names``.
+    A named process gets ``NONE + i``, where i is its index in ``names``.
 
     Attributes:
         kind: For each event, its ``Outcome``, ``_INVOKE`` or ``_NO_CLIENT``.
@@ -185,7 +185,7 @@ class _EventPairs:
         return clock
 
     def of_ops(self, by_event: I64) -> tuple[I64, I64]:
-        """Look up a per-event column at each operation's invocation and completion.
+        """Return the values of ``by_event`` at the operations' invocations, and its values at their completions.
 
         A missing completion gives NEVER.
         """

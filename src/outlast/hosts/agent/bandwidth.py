@@ -29,8 +29,8 @@ class Bandwidth:
     def __init__(self, route: RtNetlink) -> None:
         self._route = route
         self._classes: dict[int, dict[int, TrafficClass]] = {}
-        # The class of a healed delay is kept until its queued packets have left. This is the time at which each such
-        # class may be removed, in monotonic seconds, by device index and class minor number.
+        # The class of a healed delay is kept until its queued packets have left. This maps (device index, class minor
+        # number) to the monotonic time, in seconds, at which the class may be removed.
         self._drained_at: dict[tuple[int, int], float] = {}
 
     def make(self, classes: Sequence[TrafficClass], ports: Mapping[str, int]) -> None:
@@ -65,7 +65,7 @@ class Bandwidth:
                     there[minor] = share
 
     def _keep_draining(self, wanted: dict[int, dict[int, TrafficClass]], living: set[int]) -> None:
-        """Add to ``wanted`` the classes of healed delays that may still hold packets.
+        """Add the class of each healed delay to ``wanted`` while the class may still hold packets.
 
         Removing a class would drop the packets in it, so a class is kept until it has drained. No new packets
         enter a draining class. A later rule change removes the class, unless its device disappears first.

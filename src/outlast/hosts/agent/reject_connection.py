@@ -1,9 +1,9 @@
 """Rejects a PostgreSQL client whose lab host is unreachable, so that the client tries its next host.
 
 Outlast forwards a local port to each lab host, and that port still accepts connections while the host is down.
-libpq normally moves on to the next host in its list only if it cannot connect, so it would give up on a connection
-that is merely closed. However, libpq also moves on when a server reports that it cannot accept connections now, so
-this module sends that error.
+libpq normally tries the next host in its list only if it cannot connect. If Outlast simply closed the accepted
+connection, libpq would give up. However, libpq also moves on when a server reports that it cannot accept connections
+now, so this module sends that error.
 
 Sources: PostgreSQL manual, "Message Formats"; ERRCODE_CANNOT_CONNECT_NOW in libpq's fe-connect.c.
 """

@@ -1,8 +1,8 @@
 """The host agent: it starts programs, signals them and reports their exits.
 
-The agent runs as PID 1: in a lab made of Linux namespaces, in each host of such a lab, or in a container. It never
-restarts anything: a process that a fault killed stays dead until the system under test, or the healing of the
-fault, starts it again. When the agent exits, the kernel kills every other process in its pid namespace.
+The agent runs as PID 1 of a namespace lab, of each host in such a lab, or of a container. It never restarts anything: a
+process that a fault killed stays dead until the system under test, or the healing of the fault, starts it again. When
+the agent exits, the kernel kills every other process in its pid namespace.
 """
 
 from __future__ import annotations
@@ -177,7 +177,7 @@ class HostAgent:
     ) -> messages.Message:
         """Let the lab outlive the process that created it.
 
-        This stops watching the lifeline: a pipe whose closing by that process makes the agent exit.
+        The agent normally exits when the creating process closes a pipe, the lifeline. This stops watching that pipe.
         """
         if self._lifeline is not None:
             self.server.unwatch(self._lifeline)
@@ -317,8 +317,8 @@ def _become(start: _Start, fds: list[int], failure: int) -> NoReturn:
     os.environ.clear()
     os.environ.update(start.env)
     sys.argv = argv
-    # Patroni starts PostgreSQL with multiprocessing's spawn method, which would otherwise import the lab's
-    # own main module first.
+    # Hide the lab's main module. Patroni starts PostgreSQL with multiprocessing's spawn method, which imports the
+    # parent's ``__main__`` in the new process.
     sys.modules["__main__"] = types.ModuleType("__main__")
     sys.stdin, sys.stdout, sys.stderr = open(0), open(1, "w", buffering=1), open(2, "w", buffering=1)  # noqa: SIM115
     package, _, function = argv[0].partition(":")

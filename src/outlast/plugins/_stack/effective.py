@@ -1,6 +1,6 @@
-"""Describes the settings in the user's configuration files as a ClusterSpec for their cluster manager, such as Patroni.
+"""Converts the user's configuration files into a ClusterSpec for the cluster manager, such as Patroni.
 
-The code that lists a manager's failures to test, and the fixes to try, needs such a spec as its input.
+Outlast needs such a spec to choose the failures to test and the fixes to try.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def effective_spec(spec: ClusterSpec) -> ClusterSpec:
 
 
 def remedies_on_any_node(spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
-    """Return the setting changes that may cure a symptom, on whichever node they are needed.
+    """Return the setting changes that may cure a symptom, taking every node's settings into account.
 
     The changes for the first primary's settings come first, and then those that only another node needs.
     """

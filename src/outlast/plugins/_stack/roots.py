@@ -58,7 +58,7 @@ ExecStart=/usr/sbin/sshd -D -e -f /etc/outlast/sshd_config
 
 
 def tls_paths(host: StackHost) -> dict[str, bool]:
-    """Return the certificate and key paths in a host's configuration, each with whether it is a CA certificate."""
+    """Map each certificate or key path in a host's configuration to True if it is a CA certificate, or else False."""
     return {
         path: bool(_AUTHORITY_KEY.search(key))
         for key, path in _STATED_PATH.findall(statements(host))
@@ -114,8 +114,8 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
         "/etc/outlast/ssh-passwd": [f"{name}::{ids[SSH_USER]}:{ids[SSH_USER]}::/:/bin/sh" for name in users],
         "/etc/nsswitch.conf": [f"{table}: files" for table in ("passwd", "group", "hosts")],
         "/etc/ssh/ssh_config": ["StrictHostKeyChecking no", "UserKnownHostsFile /dev/null", "LogLevel ERROR"],
-        # The lab has no DNS, so list the cluster's host names here. As with DNS, they rank below the entries in the
-        # user's own /etc/hosts.
+        # The lab has no DNS, so list the cluster's host names here. The user's own entries come first, because in
+        # production /etc/hosts takes precedence over DNS.
         "/etc/hosts": [
             host.text("/etc/hosts"),
             "127.0.0.1 localhost",
@@ -157,7 +157,7 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
 
 
 def included_directories(host: StackHost) -> Iterator[str]:
-    """Yield the directories that ``include_dir`` lines in a host's files name.
+    """Yield the directory of each ``include_dir`` line in a host's files.
 
     The lab must create them, because an empty directory is often missing from a copy or from Git.
     """
@@ -193,8 +193,8 @@ def write_root(root: Path, host: StackHost, links: Mapping[str, Path]) -> None:
                 f"cannot put it at {path} on {host.name}: {error.strerror}", file=file.origin
             ) from None
     for path, program in links.items():
-        # Skip a path below another of these symlinks. This code runs outside the sandbox, where following that
-        # symlink would write among this machine's own files.
+        # Skip a path whose parent directory is itself in ``links``. This code runs outside the sandbox, so following
+        # the parent's symlink would write to this machine's own directories.
         if not any(str(parent) in links for parent in PurePosixPath(path).parents):
             with contextlib.suppress(OSError):
                 place(path).symlink_to(program)

@@ -44,7 +44,8 @@ async def examine_in_kubernetes(cluster: KubernetesCluster) -> list[Diagnosis]:
         found.append(Diagnosis(rbac.REPORTS, CheckState.NOTE, said, denial.remedy))
     try:
         found += await examine_attached(cluster)
-        # Dry-run each kind of ephemeral container. This comes second, because it needs the relay pod's image.
+        # Dry-run each kind of ephemeral container. This needs the relay pod's image, so it must follow
+        # ``examine_attached``, which connects through the relay.
         await cluster.ephemeral.survey(*ContainerUse)
     except OutlastError as error:
         found.append(Diagnosis("relay", CheckState.UNSEEN, error.message, error.hint))
@@ -85,7 +86,7 @@ def _pods(cluster: KubernetesCluster, pods: Mapping[str, Pod]) -> list[Diagnosis
 async def _actions(
     cluster: KubernetesCluster, pods: Mapping[str, Pod], *, is_surveyed: bool
 ) -> list[Diagnosis]:
-    """Report for each fault and each action, such as a switchover, whether it is possible and the user allowed it.
+    """Report whether each fault and each action, such as a switchover, is possible and is allowed by the user.
 
     Args:
         is_surveyed: Whether a server-side dry run has tested if the pods accept the ephemeral containers that
@@ -142,9 +143,9 @@ def _action(
 async def _is_restricted(cluster: KubernetesCluster, pod: Pod) -> bool:
     """Return whether Pod Security would reject the ephemeral container that injects network faults.
 
-    This is used when RBAC forbids even a dry run of adding an ephemeral container. Instead, it dry-runs the
-    creation of a pod that has the same container. Reading the namespace's Pod Security labels would not be enough,
-    because they do not show a cluster-wide default.
+    RBAC may forbid even a dry run of adding an ephemeral container, so this function dry-runs the creation of a pod
+    with the same container. Reading the namespace's Pod Security labels would not be enough, because they do not show a
+    cluster-wide default.
     """
     database = pod.container(cluster.section.container)
     container = container_document(ContainerUse.NETWORK, database["image"], cluster.attached.python, database)

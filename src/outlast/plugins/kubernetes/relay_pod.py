@@ -33,10 +33,10 @@ LOG: Final = logging.getLogger(__name__)
 
 START_TIMEOUT_S: Final = 45.0
 PULL_PATIENCE_S: Final = 5.0
-"""How long the relay pod may take to start on a Kubernetes node that may have to pull its image.
+"""How long to wait for the relay pod on a Kubernetes node that may have to pull the image first.
 
-By default, the relay uses the database's image. After this time, it is started again on a node that runs a database
-pod, because such a node already has the image.
+By default, the relay uses the database's image. After this time, the relay is started again on a node that runs a
+database pod, because such a node already has the image.
 """
 SCHEDULE_TIMEOUT_S: Final = 10.0
 DELETE_TIMEOUT_S: Final = 8.0
@@ -144,7 +144,10 @@ class RelayPod:
             )
 
     async def _reap(self) -> bool:
-        """Tell the reaper script to delete the pod now, and return whether it finished in time."""
+        """Tell the reaper script to delete the pod, if the pod may exist.
+
+        Return whether the script finished in time.
+        """
         with self._reaper as reaper, contextlib.suppress(BrokenPipeError, TimeoutError):
             assert reaper.stdin is not None and reaper.stdout is not None
             reaper.stdin.write(b"delete\n" if self._may_exist else b"dismiss\n")

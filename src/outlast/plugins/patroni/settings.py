@@ -47,10 +47,10 @@ WATCHDOG_MARGIN_S: Final = 5
 WATCHDOG_PIPE: Final = "watchdog"
 
 NODE_CONF: Final = "node.conf"
-"""The file that sets the custom PostgreSQL parameter with a node's name. The node's postgresql.conf includes it.
+"""The file that sets a custom PostgreSQL parameter to the node's name. The node's postgresql.conf includes it.
 
-Setting the parameter through Patroni would cost each node a reload and a one-second pause at startup. Patroni
-compares its parameters with pg_settings, which does not list custom parameters, so it would see a change.
+Patroni compares its parameters with pg_settings, which does not list custom parameters. If Patroni set this one, the
+parameter would appear changed, and each node would reload and pause for a second at startup.
 """
 
 STANDBY_SLOTS: Final = "synchronized_standby_slots"
@@ -99,7 +99,7 @@ DYNAMIC_KEYS: Final = frozenset(
 )
 """The settings that Patroni keeps in the DCS instead of in patroni.yml.
 
-``postgresql`` is not listed. It may be set both in the DCS and in patroni.yml, and patroni.yml then wins.
+``postgresql`` is not listed, because it may be set in both places. patroni.yml takes precedence.
 """
 
 _OTHER_STORES: Final = ("consul", "etcd", "exhibitor", "kubernetes", "raft", "zookeeper")
@@ -167,7 +167,7 @@ def refused_settings(spec: ClusterSpec) -> str:
     for store in _OTHER_STORES:
         if store in PATRONI.of(spec):
             return f"patroni.{store} cannot be used, because this lab runs its own etcd3; remove the section"
-    with kept_umask():  # imported lazily: the import takes 0.15 s
+    with kept_umask():  # the import below is lazy, because it takes 0.15 s
         from patroni.validator import schema
 
     dynamic = {key: value for key, value in PATRONI.of(spec).items() if key in DYNAMIC_KEYS}
@@ -367,8 +367,8 @@ def _standby_slots(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
 def backup_document(pgbackrest: str) -> Document:
     """Return the pgBackRest settings for patroni.yml.
 
-    With these settings, a node reads WAL from the archive. A node without data restores the latest backup, whether
-    it joins an existing cluster or bootstraps a new one.
+    With these settings, a node reads WAL from the archive. A node without data restores the latest backup, both to join
+    an existing cluster and to bootstrap a new one.
     """
     recovery = {"restore_command": f"{pgbackrest.replace('%', '%%')} archive-get %f %p"}
     restore = {"command": f"{pgbackrest} restore", "no_params": True}

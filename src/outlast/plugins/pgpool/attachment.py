@@ -1,4 +1,4 @@
-"""Reads which nodes are attached to Pgpool-II. It uses the status file, so that sampling adds no load."""
+"""Reads which nodes are attached to Pgpool-II. The source is its status file, so sampling adds no load."""
 
 from __future__ import annotations
 

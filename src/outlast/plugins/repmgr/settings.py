@@ -26,13 +26,13 @@ DATABASE: Final = "repmgr"
 HOME: Final = "/run/node"
 """A symlink to the host's directory.
 
-It is used instead of the real path, which may contain any character, because repmgr passes paths to a shell.
+repmgr passes paths to a shell, and the real path may contain any character. This path is safe in a shell.
 """
 CONF: Final = "repmgr.conf"
 SERVER_CONF: Final = "server.conf"
 """The file with a server's parameters. It is outside the data directory, which rewinds and clones overwrite."""
 FENCED: Final = "fenced"
-"""The name of a marker file. It shows that a former primary was fenced, and stays stopped until it can rejoin."""
+"""The name of a marker file. It marks a fenced former primary, which stays stopped until it can rejoin."""
 
 CONNECT_TIMEOUT_S: Final = 2
 """The connection timeout, in seconds, that repmgr applies if a conninfo has no ``connect_timeout``."""
@@ -54,7 +54,7 @@ CONNECTION_MAXIMA: Final = {
 ELECTION_S: Final = 15.0
 """The time allowed for the election, the promotion and repointing the standbys.
 
-Each of these steps first tries to reach the lost primary again.
+This includes failed connection attempts, because each step first tries to reach the lost primary again.
 """
 
 DEFAULTS: Final[Mapping[str, int | bool | str]] = {
@@ -199,12 +199,12 @@ def conninfo(address: str, options: str = CONNECTION_OPTIONS) -> str:
 
 
 def rejoin_delay_s(spec: ClusterSpec) -> int:
-    """Return how long Outlast waits before it rejoins a former primary, which with repmgr is a person's job."""
+    """Return how long Outlast waits to rejoin a former primary. repmgr leaves rejoining to an operator."""
     return int(REPMGR.of(spec).get("rejoin_delay", 0))
 
 
 def fence_delay_s(spec: ClusterSpec) -> int:
-    """Return the longest time from a primary's loss of too many standbys until repmgrd runs the fencing command.
+    """Return how long repmgrd can take to run the fencing command after the primary loses too many standbys.
 
     The result is 0 if no fencing command (``child_nodes_disconnect_command``) is set.
     """
@@ -228,8 +228,8 @@ def _chosen(spec: ClusterSpec) -> dict[str, str]:
     values = _effective(spec)
     if values["child_nodes_disconnect_command"] == "fence":
         command = fence_command(str(find(spec.version, pg.postgres_origin(spec)).bin_dir), f"{HOME}/data")
-        # The marker file is not needed for fencing. It tells Outlast which node to rejoin later, as an operator
-        # would.
+        # The marker file is not needed for fencing. Outlast acts as the operator, and uses the file to find the node to
+        # rejoin later.
         values["child_nodes_disconnect_command"] = f"{command} && touch {HOME}/{FENCED}"
     return {
         name: pg.text(value) for name, value in values.items() if name not in ("rejoin_delay", "conninfo")

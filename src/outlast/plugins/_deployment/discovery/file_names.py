@@ -74,7 +74,7 @@ _USUAL_DIRECTORIES: Final = _set_of(
     "shared systemd system unit units service services sysctl script scripts bin sbin usr local var lib opt main",
     "data setup provision",
 )
-"""Words in directory names that only organise one cluster's files, and do not suggest a separate cluster."""
+"""Generic words in directory names. A directory with such a name does not suggest a separate cluster."""
 
 
 def words_in(names: Iterable[str]) -> set[str]:
@@ -88,7 +88,7 @@ def environments_in(names: Iterable[str]) -> frozenset[str]:
 
 
 def are_usual_directories(names: Iterable[str], own_words: Collection[str]) -> bool:
-    """Return whether directory names have only generic words, such as ``patroni`` or ``conf``, and ``own_words``."""
+    """Return whether every word in the directory names is in ``own_words`` or is generic, like ``conf``."""
     return all(word in _USUAL_DIRECTORIES or word in own_words for word in words_in(names))
 
 
@@ -111,8 +111,8 @@ def is_template_name(name: str) -> bool:
 def is_configuration_name(name: str) -> bool:
     """Return whether a file's name suggests configuration.
 
-    It does if it has a suffix such as ``.conf``. It also does if it contains a cluster program's name, unless it
-    ends in ``.txt``, ``.out`` or ``.log``.
+    A suffix such as ``.conf`` suggests configuration. So does a cluster program's name, except in a ``.txt``, ``.out``
+    or ``.log`` file.
     """
     is_text = name.lower().endswith((".txt", ".out", ".log"))
     return _CONFIGURATION.fullmatch(name.lower()) is not None or (mentions_program(name) and not is_text)

@@ -131,7 +131,7 @@ def _walk(listing: FileListing, root: str, root_parts: tuple[str, ...]) -> None:
             if not entry.is_dir(follow_symlinks=False):
                 files = listing.on_hosts if is_on_host or holds_hosts else listing.loose
                 files.append(ListedFile(path, (*parts, name), root, entry.is_file(follow_symlinks=False)))
-            # Do not descend into a data directory: its configuration files are at the top.
+            # Skip the subdirectories of a data directory, because its configuration files are at the top level.
             elif "PG_VERSION" not in entries:
                 is_host = holds_hosts and (name in _hosts_words(directory) or os.path.isdir(f"{path}/etc"))
                 waiting.append((path, (*parts, name), is_on_host or is_host))

@@ -203,7 +203,7 @@ def vrrp_states(log: str, instances: Sequence[str]) -> dict[str, str]:
     current = log.rpartition("Starting Keepalived")[2]
     states = dict(re.findall(r"(?i)\(([\w.-]+)\):? (?:entering|now in) (\w+) state", current))
     if not states and re.search(r"VRRP_Script\(.*\) (failed|timed)", current):
-        # A check script failed and no state was logged. Assume FAULT, because an instance that starts in that state
-        # does not log it.
+        # A check script failed and no state was logged. Assume FAULT, because keepalived logs no state for an instance
+        # that starts in FAULT.
         return dict.fromkeys(instances, "FAULT")
     return states

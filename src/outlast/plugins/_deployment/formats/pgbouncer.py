@@ -127,7 +127,7 @@ def without_option(line: str, name: str) -> str:
 
 
 def with_general_setting(text: str, name: str, value: str) -> str:
-    """Return the text with a setting of ``[pgbouncer]`` changed, or else added below that section's last header."""
+    """Return the text with a ``[pgbouncer]`` setting changed. A new setting goes below the section's last header."""
     lines = text.split("\n")
     stated = [line for line in _general_lines(text) if line.name == name]
     for line in stated:

@@ -32,7 +32,7 @@ from outlast.plugins._deployment.services import HostService
 from outlast.plugins.postgres.importers.conf_file import version_in
 
 _PACKAGE_PATH: Final = re.compile(r"/(?:postgresql/|pgsql[-/])\d+\b")
-"""Matches the version in Debian's and PGDG's paths. In other paths, such as /data/pg12, it may be a node number."""
+"""Matches the version in Debian's and PGDG's paths. In a path such as /data/pg12, the digits may number a node."""
 _MAY_ADD_RULES: Final = (
     "bootstrap.method",
     "bootstrap.post_init",
@@ -77,7 +77,7 @@ class PatroniNode(DatabaseNode):
 def local_config(patroni: HostService) -> PatroniLocalConfig:
     """Return the configuration that a Patroni service reads in a lab. Raises ConfigError.
 
-    The lab may have added variables to the user's configuration, or adapted a copy of another node's file.
+    The result can differ from what the user wrote, because the lab may add variables or adapt another node's file.
     """
     settings = read_local_settings(patroni.config_sources(), _variables(patroni))
     return PatroniLocalConfig(settings, patroni.host.versions.get("patroni", ""))
@@ -320,8 +320,8 @@ def _hba(
         return list(files.hba)
     if section["pg_hba"].value:
         return _lines(section.below("pg_hba"))
-    # Patroni uses bootstrap.pg_hba only from the node that creates the cluster, and appends it to a file that
-    # may have other rules.
+    # Patroni uses bootstrap.pg_hba only from the node that creates the cluster, and appends it to pg_hba.conf. The
+    # lines are therefore certain only if the nodes' lists agree and no setting may add other rules.
     lists = {other.settings["bootstrap.pg_hba"].text for other in group} - {""}
     is_all = len(lists) == 1 and not any(local.settings[key] for key in _MAY_ADD_RULES)
     appended = _lines(local.settings.below("bootstrap.pg_hba"))

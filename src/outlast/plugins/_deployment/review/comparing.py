@@ -34,7 +34,7 @@ def differing(
 
 
 def repeated(settings: Iterable[FileSetting]) -> Iterator[Problem]:
-    """Yield a problem for each setting that has the same value as an earlier one.
+    """Yield a problem for each setting that has the same literal value as an earlier one.
 
     In the rule's message, the placeholder ``{other}`` becomes the earlier setting's file and line.
     """

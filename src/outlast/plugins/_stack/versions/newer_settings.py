@@ -39,7 +39,10 @@ _LISTS: Final = ("databases", "users", "peers")
 
 
 class _StatedKey(NamedTuple):
-    """A setting's name and position in a host's file. `is_option` means that it shares its line with other options."""
+    """A setting's name and position in a host's file.
+
+    `is_option` is true for one option in a list of options on a line, such as a PgBouncer database entry.
+    """
 
     path: str
     line: int
@@ -48,7 +51,7 @@ class _StatedKey(NamedTuple):
 
 
 def leave_out_newer_settings(service: HostService, program: Path, label: str) -> Iterator[LabDifference]:
-    """Remove the settings that the lab's version of a program does not know from the lab's copies of its files.
+    """Edit the lab's copies of a program's files, removing each setting that the lab's version does not know.
 
     Yield a ``LabDifference`` for each removed setting. A setting counts as known if its name occurs in the binary at
     `program`, so no list of settings is needed. `label` is the name and version of that program, for messages.
@@ -73,11 +76,10 @@ def leave_out_newer_settings(service: HostService, program: Path, label: str) ->
 
 
 def ignored_lag_limit(service: HostService, program: Path, label: str) -> Iterator[LabDifference]:
-    """Report it if the user sets ``delay_threshold_by_time``, but the lab's Pgpool-II is too old to know it.
+    """Report that the user sets ``delay_threshold_by_time``, if the lab's Pgpool-II is too old to support it.
 
     Pgpool-II before 4.4 silently ignores the setting. This check is used when the user's own version is unknown.
-    Other settings that the lab's version does not know are not reported then, because they may be obsolete or
-    misspelt instead of newer.
+    In that case, other unknown settings are not reported, because they may be obsolete or misspelt rather than new.
     """
     if service.config not in service.host.files:
         return

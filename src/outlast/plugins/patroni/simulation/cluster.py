@@ -48,7 +48,7 @@ class VirtualCluster:
 
     @property
     def as_real(self) -> Cluster:
-        """This object cast to ``Cluster``, for the helpers of real faults that only select hosts and rules."""
+        """This object cast to ``Cluster``, so that the real faults' code can select hosts and rules from it."""
         return cast("Cluster", self)
 
     def processes(self, host: str) -> dict[str, VirtualProcess]:

@@ -243,7 +243,7 @@ def check_successor(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_follow_command(deployment: Deployment) -> Iterator[Problem]:
-    """Report a missing ``follow_primary_command`` with three or more servers.
+    """Report a missing ``follow_primary_command`` in a cluster of three or more servers.
 
     With two servers, a failover leaves no other standby to repoint.
     """

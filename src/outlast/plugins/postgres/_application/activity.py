@@ -34,8 +34,8 @@ class ActivityWatch:
 
     Args:
         file: The file to which the worker appends its process samples.
-        watch: The source of commit times. Compared with the servers' statistics counters, it sees commits sooner and
-            covers every database. Under load it skips some commits.
+        watch: The source of commit times. This source sees commits sooner than the servers' statistics counters do, and
+            covers every database. Under load, it skips some commits.
 
     Attributes:
         since_ns: When the program started to work.
@@ -97,8 +97,8 @@ class ActivityWatch:
                 is_known = is_known or part.kind is PartKind.WRITES
             elif part.times_ns and part.times_ns[-1] > self.since_ns + _START_UP_NS:
                 # Reads that the program made during start-up show up late in the servers' statistics. They look like
-                # rare activity, but never recur. So for any activity other than writes, stop waiting for a repeat
-                # once the repeat is overdue.
+                # rare activity, but never recur. For activity other than writes, therefore, limit the wait for a
+                # repeat. The limit is the time from the program's start to the last occurrence, plus ``_START_UP_NS``.
                 due_ns = 2 * part.times_ns[-1] - self.since_ns + _START_UP_NS
                 if part.kind is PartKind.WRITES or at_ns < due_ns:
                     return True
@@ -107,8 +107,8 @@ class ActivityWatch:
     def last_seen(self) -> list[tuple[int, int]]:
         """Return, for each regular activity of the program, when it was last seen and how long it may pause.
 
-        A query that keeps failing counts as last seen at the fault. A stuck connection counts as last seen at the
-        fault, or when it was opened if that is later.
+        A query that keeps failing and a stuck connection are listed too, as activity that has not resumed. Their time
+        is that of the fault, or the time at which the connection was opened if that is later.
         """
         refreshed_ns, steady = self._steady
         if now_ns() > refreshed_ns + _REFRESH_NS:
@@ -181,7 +181,7 @@ class ActivityWatch:
                 yield ProgramPart(PartKind.WRITES, name, tuple(times))
 
     def _notified_listeners(self, fault_ns: int) -> Iterator[tuple[int, int, int]]:
-        """Yield a listener count for each sample after the fault that shows notifications back at their earlier level.
+        """Yield a listener count for each sample after the fault, if notifications are back at their earlier level.
 
         That level is the largest number of connections that were notified in one sample before the fault. These
         counts supplement those from the servers, which miss a listener that runs another query right after LISTEN.
@@ -228,7 +228,7 @@ class ActivityWatch:
 def _counted(
     kind: PartKind, name: str, samples: Sequence[tuple[int, int, int]], fault_ns: int
 ) -> Iterator[ProgramPart]:
-    """Yield a ``ProgramPart`` with the times at which the program had its usual number of some resource, or more.
+    """Yield a ``ProgramPart`` with the times at which a resource count was at or above its usual number.
 
     The resources are processes, listeners or locks. The usual number is the lowest count just before the fault.
     Nothing is yielded if that number is 0.

@@ -1,6 +1,7 @@
 """Builds an imported cluster file's ``differences``: the ways in which its lab differs from the user's files.
 
-They come from the importers' notes and warnings, and from key settings that the importers could not determine.
+The importers' notes and warnings yield differences. So does each important setting that the importers could not
+determine.
 """
 
 from __future__ import annotations
@@ -65,7 +66,7 @@ def _unknown(facts: Sequence[ImportedFact], anywhere: At) -> Iterator[LabDiffere
 
 
 def _noted(draft: Draft, anywhere: At) -> Iterator[LabDifference]:
-    """Yield the differences between the lab and the user's files that the importers' warnings and notes imply.
+    """Convert the importers' warnings and notes into differences between the lab and the user's files.
 
     There is one for each warning that is not harmless, and one for each other line that the import changed or
     omitted. A difference names the setting but not its value, which may be a secret.

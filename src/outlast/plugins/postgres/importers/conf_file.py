@@ -1,4 +1,4 @@
-"""Files in the syntax of postgresql.conf, which repmgr and Pgpool-II share, and the files that they include.
+"""Reads files in postgresql.conf syntax, and follows their includes. repmgr and Pgpool-II use the same syntax.
 
 Source: PostgreSQL manual, "Setting Parameters" and "Managing Configuration File Contents".
 """

@@ -86,8 +86,8 @@ class DraftState:
         services: Each service's kind, by name.
         claims: The strength and location of the strongest evidence for each cluster manager.
         renamed: The lab's name for each node whose own name is not valid.
-        binds: The purpose of each port that HAProxy binds, by port number. The purpose is in the form used as the
-            suffix in the names of the lab's forwarded ports.
+        binds: The purpose of each port that HAProxy binds, by port number. The purpose is also the suffix of the
+            forwarded port's name.
         without_servers: The location of a file that should list servers but lists none. The import fails unless
             another file lists some.
         disputed: For each key on which sources of equal precedence disagree, the value that was not imported, and
@@ -158,9 +158,10 @@ class DraftState:
         self.evidence.setdefault(fact, []).append(FactEvidence(Basis.UNKNOWN, at, reason))
 
     def supply(self, reason: str) -> None:
-        """Record that a missing file has now been read. This cancels every call of ``unknown`` with this reason.
+        """Record that a file has supplied information that other files lack.
 
-        It applies to both earlier and later calls.
+        ``reason`` is the text that importers pass to ``unknown`` for that information. The import ignores evidence with
+        this reason, even if the evidence is recorded later.
         """
         self.supplied.add(reason)
 

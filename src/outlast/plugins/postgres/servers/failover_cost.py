@@ -1,7 +1,7 @@
 """Estimates how much data a failover would lose right now, and why, from the primary's statistics alone.
 
-Whether acknowledged commits are safe depends on the settings and not on the lag: a commit is acknowledged only
-when the standbys required by ``synchronous_standby_names`` and ``synchronous_commit`` have it. The functions do
+The settings, not the lag, decide whether acknowledged commits are safe. ``synchronous_standby_names`` and
+``synchronous_commit`` determine which standbys must have a commit before the primary acknowledges it. The functions do
 no I/O. Source: PostgreSQL manual, "Synchronous Replication".
 """
 
@@ -54,7 +54,7 @@ def failovers(looks: Sequence[Survey], wal_bytes_per_s: float | None) -> tuple[E
     for primary in looks:
         for standby in primary.standbys:
             if standby.state is None:
-                continue  # This database user may not see the standby's state.
+                continue  # This user lacks the privilege to see the standby's state.
             loss = _loss(primary, standby, wal_bytes_per_s)
             known = worst.get(standby.name)
             if known is None or (known.acked_safe, -(known.bytes or 0)) > (

@@ -140,8 +140,8 @@ class CdcLoad:
 
         It is complete when every node that may be promoted has a persistent copy of the slot.
 
-        A synchronized slot is temporary, and would be lost in a promotion, until the primary's slot has
-        advanced past a snapshot that the standby has.
+        A standby's copy stays temporary until the primary's slot has advanced past a snapshot that the standby has. A
+        promotion would lose a temporary copy.
         """
         for node in self._cluster.spec.nodes:
             with contextlib.suppress(SqlError):
