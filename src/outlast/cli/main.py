@@ -24,8 +24,8 @@ READER_GONE: Final = 141
 COLLECT_AFTER: Final = (20_000, 20, 20)
 """The garbage collector's thresholds.
 
-They are higher than Python's defaults, with which garbage collection takes a tenth of a small command's time. That
-work is mostly wasted, because imports create few reference cycles.
+They are higher than Python's defaults. With the defaults, a small command spends a tenth of its time on garbage
+collection. Those collections free little, because imports create few reference cycles.
 """
 
 COMMON: Final = ("assess", "drill", "suite", "report", "ls", "show", "up", "status", "psql", "down", "doctor")
@@ -184,7 +184,8 @@ def run(arguments: list[str], command: click.Command = outlast_command, program:
 
         return tell(error, arguments)
     finally:
-        _warn_of_former_names(program)  # done last, so that -q and --log-format apply to the warnings
+        # Warn last, because -q and --log-format take effect only after click has parsed them.
+        _warn_of_former_names(program)
     return result if isinstance(result, int) else 0
 
 

@@ -28,7 +28,7 @@ _FLAGS: Final = {FAST_FORWARD_ON: "--fast-forward", _ACCEPT_ON: "--accept-differ
 
 SEED_MAX: Final = 2**63 - 1
 _DRAWN_BITS: Final = 31
-"""The number of bits in a generated seed. It is small, so that the seed is short enough to read and type."""
+"""The number of bits in a generated seed. Few bits keep the seed short enough to read and type."""
 
 
 class Duration(ValueType[float]):
@@ -53,7 +53,7 @@ class Duration(ValueType[float]):
 
 
 class OutputFile(ValueType[str]):
-    """The path of an output file. It is validated at the start, because it may not be written until hours later."""
+    """The path of an output file. The path is checked at the start, because the write may come hours later."""
 
     name = "file"
 
@@ -317,7 +317,7 @@ def seed_option(
 def webhook_option(command: F) -> F:
     """Add ``--webhook URL``, which receives failovers, alerts and verdicts.
 
-    The command does not receive the URL as an argument. It is stored with ``outlast.notify.webhook.choose``.
+    The option passes the URL to ``outlast.notify.webhook.choose``, and not to the command.
     """
 
     def chosen(_context: click.Context, _param: click.Parameter, url: str | None) -> None:

@@ -122,7 +122,7 @@ def _discard_output_to_closed_terminal() -> None:
 
 
 def run_async(work: Coroutine[Any, Any, T]) -> T:
-    """Run a coroutine to completion. SIGTERM, SIGHUP and Ctrl-C cancel it, and wait for it to clean up."""
+    """Run a coroutine to completion. On SIGTERM, SIGHUP or Ctrl-C, cancel it and wait for its clean-up."""
     import asyncio  # Imported here, because --help and --version would otherwise take a third longer.
 
     async def guarded() -> T:

@@ -1,8 +1,8 @@
 """Decides whether a cluster is healthy from the state of each server, not only from what its manager reports.
 
 A primary keeps listing a dead standby until a timeout expires, and a manager reports the last state that it
-received. A cluster therefore counts as healthy only if two consecutive probes find ``ClusterView.ready`` set and,
-for a cluster that implements ``ConfirmsHealth``, find that replication works.
+received. A cluster therefore counts as healthy only after it passes two consecutive probes. To pass,
+``ClusterView.ready`` must be set. If the cluster implements ``ConfirmsHealth``, replication must work too.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _RETRY_SHARE: Final = 0.1
 _RETRY_MAX_S: Final = 1.5
 """The longest pause between probes, in seconds.
 
-Each probe logs in to every server, which is expensive, so the pause grows to this limit during a long wait.
+The pause grows during a long wait, because probes are expensive: each one logs in to every server.
 """
 APART_S: Final = 0.3
 RETRY_S: Final = 0.15
@@ -69,7 +69,7 @@ async def wait_until_whole(cluster: Cluster, timeout_s: float, without: Collecti
 
 
 def remaining(view: ClusterView, without: Collection[str]) -> ClusterView:
-    """Return the view without the members in ``without``, with ``ready`` recomputed for the remaining members.
+    """Return a view that omits the members listed in ``without``, and recompute ``ready``.
 
     The result is ready if the remaining members are healthy and there is exactly one primary. The primary stays in
     the view even if it is in ``without``, because the other nodes must follow it.

@@ -158,9 +158,9 @@ def _cluster(document: Document, overrides: Sequence[str], needs: ClusterNeeds |
 def _has_already(spec: ClusterSpec, key: str, value: JsonValue) -> bool:
     """Return whether the cluster runs the user's own deployment files and already meets a drill's requirement.
 
-    The requirement is that the setting ``key`` has ``value``. Such a cluster meets a ``nodes`` or ``dcs``
-    requirement if it has that many members. It always meets a ``disks`` requirement, because each of its hosts has
-    a disk.
+    The drill requires that the setting ``key`` has ``value``. A ``nodes`` or ``dcs`` requirement is met if the
+    cluster has that many members. A ``disks`` requirement is always met, because every host that runs the user's
+    files has a disk.
     """
     counts = {"nodes": len(spec.nodes), "dcs": len(spec.dcs)}
     return spec.traits.runs_user_files and (key == "disks" or (key, value) in counts.items())
@@ -284,7 +284,7 @@ if not TYPE_CHECKING:
 def _fitted(preset: Document, changed: Document) -> Document:
     """Adapt a preset's ports, zones and links after overrides have changed its nodes, DCS members or services.
 
-    Entries that the user set are not adapted, so validation reports any that refer to a missing member.
+    The user's own entries stay unchanged. If such an entry names a missing member, validation reports the error.
     """
     data: dict[str, Any] = dict(changed.data)
     if preset.data.keys().isdisjoint(_LAYOUT) or all(

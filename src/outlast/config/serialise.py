@@ -11,8 +11,8 @@ from outlast.config.cluster import ClusterSpec
 if TYPE_CHECKING:
     from _typeshed import DataclassInstance
 
-# Omit each member's own `port` field from the document. A later override of the cluster's `ports` setting then
-# replaces all fixed ports.
+# Omit each member's `port` field, because the cluster's `ports` setting already holds every fixed port. A later
+# override of `ports` could otherwise conflict with the members' old ports.
 _PORT = {"__all__": {"port"}}
 
 

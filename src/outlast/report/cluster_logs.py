@@ -17,7 +17,10 @@ _ROLE_CHANGE: Final = re.compile(
 
 
 def log_lines(logs: ClusterLogs | None) -> list[str]:
-    """Return the lines of the log summary: a few events, preferring warnings, and a few log lines on role changes."""
+    """Return the log summary, which shows a few events and a few log lines about role changes.
+
+    Warnings are chosen before other events.
+    """
     if logs is None or not (logs.lines or logs.events):
         return []
     events = sorted(logs.events, key=lambda event: not event.source.startswith("Warning"))[:SHOWN_MAX]

@@ -41,9 +41,9 @@ class Comparison:
 
     Attributes:
         p: The p-value, which is the probability that chance alone causes a difference at least this large.
-        more_runs: The estimated number of runs that each group needs to confirm the difference, minus the runs that
-            the larger group already has. It is 0 if the difference is already significant, and None if no
-            difference was observed.
+        more_runs: An estimate of how many more runs the larger group needs to confirm the difference. Both groups
+            need the same total. It is 0 if the difference is already significant, and None if no difference was
+            observed.
     """
 
     p: float

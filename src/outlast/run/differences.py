@@ -17,7 +17,10 @@ from outlast.workloads import WORKLOADS
 
 
 def differences(cluster: Cluster, prepared: PreparedDrill) -> list[SettingDifference]:
-    """Return a run's non-default settings by program. For an attached cluster, only client settings are known."""
+    """Return a run's non-default settings, by program.
+
+    For an attached cluster, Outlast knows only the clients' settings.
+    """
     rendered = rendered_cluster(cluster.spec, cluster.lab.hosts)
     for workload in prepared.drill.workloads():
         rendered += WORKLOADS[workload.name].client_settings(cluster, workload, prepared.route)

@@ -16,8 +16,8 @@ class ProgramFailure:
     Attributes:
         mode: The failure, with the drill that injects it.
         spec: The cluster, with any changes that this failure requires.
-        commit_wait_s: Some faults wait for the application to commit, and may block writes meanwhile. This is the
-            longest such wait in seconds, or 0. It is added to the downtime limit.
+        commit_wait_s: The longest time that the fault waits for the application to commit, or 0 if it does not wait.
+            The fault may block writes during this wait, so the time is added to the downtime limit.
     """
 
     mode: FailureMode

@@ -98,8 +98,8 @@ class LabSnapshot:
     def trouble(self) -> str:
         """A description of what is wrong, or "" if nothing is.
 
-        A problem that shows in the nodes' own roles is preferred to the cluster's health message in ``missing``,
-        because the nodes are polled more often than the cluster manager.
+        The description uses the nodes' own roles first, because the nodes are polled more often than the cluster
+        manager. The fallback is the cluster's health message in ``missing``.
         """
         primaries = [node.name for node in self.nodes if node.role == "primary"]
         silent = [node.name for node in self.nodes if node.role == "silent"]

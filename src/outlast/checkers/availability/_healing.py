@@ -18,7 +18,7 @@ LATER_STEP: Final = "later_step"
 """A key in ``Evidence.details`` that marks an outage which a later step of the drill may have ended.
 
 It is set on the outage check's first piece of evidence. The value names the last step, such as a switchover, that
-began while the outage was over its limit.
+began during the outage and after the outage had exceeded its limit.
 """
 
 

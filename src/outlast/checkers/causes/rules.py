@@ -1,4 +1,7 @@
-"""The format of ``causes.yaml``. Each rule identifies a cause by which lines were logged, when and on which node."""
+"""The format of ``causes.yaml``.
+
+Each rule identifies a cause from log lines: their text, their time and their node.
+"""
 
 from __future__ import annotations
 
@@ -55,15 +58,15 @@ class CauseRule:
         quote: Patterns for further lines to show if they are present.
         facts: Labels for what happened while the problem lasted (see ``Fact``). If any are listed, at least one
             must apply.
-        settings: For each setting, a pattern that its value must match in lower case. A setting is named by its key
-            in the cluster file, or by ``PROGRAM.NAME`` for the value that a program ran with, ``version.PROGRAM``,
-            ``count.KIND`` for a number of members, or ``route``. An unset setting is the empty string. ``A|B``
-            selects the first of two settings that has a value.
+        settings: Maps a setting's name to a pattern that the setting's lower-case value must match. The name is a key
+            of the cluster file, ``PROGRAM.NAME`` (the value that a program ran with), ``version.PROGRAM``,
+            ``count.KIND`` (a number of members) or ``route``. The name ``A|B`` means A if A has a value, and
+            otherwise B. The value of an unset setting is the empty string.
         remedy: What is known to help, either as text or as pieces of advice that depend on the settings.
         permanent: True if an overloaded machine cannot produce this cause, so the finding is not attributed
             to overload.
-        permanent_after_s: ``permanent`` applies only if the log line that matches the first pattern of ``when``
-            keeps repeating for this many seconds, because overload can produce a shorter wait.
+        permanent_after_s: How many seconds the first pattern of ``when`` must keep appearing in the log before
+            ``permanent`` applies. Overload alone can produce a shorter wait.
         fallback: Whether the rule is tried only after all others, because it matches most incidents of its
             kind.
         changes: The settings that the remedy changes, each given as the last part of its dotted name. The system's

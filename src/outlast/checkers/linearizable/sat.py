@@ -7,8 +7,8 @@ The formula has one variable for the order of each pair of overlapping operation
 form a cycle. Each read must choose a write of its value, with no write of another value in between. A set is
 modelled as one register per element. There are O(n · w²) clauses if w operations are concurrent.
 
-Source: Biswas and Enea, "On the Complexity of Checking Transactional Consistency" (OOPSLA 2019), for the
-encoding without real time.
+Source: Biswas and Enea, "On the Complexity of Checking Transactional Consistency" (OOPSLA 2019). Their encoding has
+no real-time constraints.
 """
 
 from __future__ import annotations
@@ -87,9 +87,9 @@ class _Formula:
         begins = [span.begin for span in spans]
         # For each operation, the number of the first operation that began after its completion.
         self._after = [bisect_left(begins, span.end) for span in spans]
-        # Variable 1 is _TRUE. Next comes one variable for each operation. For an acknowledged operation, it means
-        # that the operation's reads must be explained. For an operation with an unknown outcome, it also means that
-        # the operation took effect. The variables for the order of overlapping operations come last.
+        # Variable 1 is _TRUE. Next comes one variable for each operation. If that variable is true, the operation's
+        # reads must be explained. For an operation with an unknown outcome, true also means that the operation took
+        # effect. The variables for the order of overlapping operations come last.
         widths = (after - op - 1 for op, after in enumerate(self._after))
         firsts = list(accumulate(widths, initial=len(spans) + 2))
         self._base = [first - op - 1 for op, first in enumerate(firsts)]

@@ -1,4 +1,7 @@
-"""The options of ``outlast drill``, and how they apply to the ``alerts`` drill and to test files such as ``.pgaf``."""
+"""The options of ``outlast drill``.
+
+This module also uses the options to load the ``alerts`` drill's cluster and test files such as ``.pgaf``.
+"""
 
 from __future__ import annotations
 

@@ -332,8 +332,8 @@ async def _run(
 ) -> RunResult:
     drill, kept = planned.drill, KEPT_LAB.get()
     is_private = (kept is None or kept._is_private) and not request.keep and request.lab is None
-    # Any other service may be a client of the database. A pg_auto_failover monitor or a repmgr witness is itself a
-    # server, so it does not count as one.
+    # A service may be a client of the database, and then Outlast is not the only client. The exceptions are a
+    # pg_auto_failover monitor and a repmgr witness, which are PostgreSQL servers themselves.
     is_private &= all(service.kind in ("monitor", "witness") for service in spec.services)
     ONLY_OWN_CLIENTS.set(is_private and all(WORKLOADS[name]._uses_libpq for name in drill.workload))
     programs = [

@@ -41,7 +41,7 @@ def as_text(kind: str, described: Description) -> str:
         if key in described:
             with page.section(heading):
                 for line in (described[key] or "(without these lines)").strip("\n").split("\n"):
-                    page.write(f"  {literal(line)}\n")  # never wrapped, so that it can be copied
+                    page.write(f"  {literal(line)}\n")  # never wrapped, so that users can copy the line
     return page.getvalue().rstrip("\n")
 
 

@@ -26,7 +26,7 @@ ATTEMPTS_MAX: Final = 2
 _LUCK_MAX: Final = 0.1
 """The highest acceptable probability that an ineffective fix is verified by luck.
 
-This determines how many clean runs are needed to show that an intermittent finding is gone.
+An intermittent finding can be absent from a run by chance. This limit therefore sets how many clean runs a fix needs.
 """
 
 
@@ -158,7 +158,7 @@ class FailureCase:
 
     @property
     def is_essential(self) -> bool:
-        """Whether this failure is on the standard list and is not one that the primary should ride out.
+        """Whether this failure is on the standard list, excluding failures that the primary should ride out.
 
         Failures that the simulation proposed are not on the standard list.
         """
@@ -216,8 +216,8 @@ class FailureCase:
     def _had(self, kind: FindingKind, changed: RunOutcome) -> bool:
         """Return whether the user's own configuration also had this kind of finding, so that a fix did not cause it.
 
-        ``changed`` is the run with the fix. A split brain can hide a slow recovery. A slow recovery in ``changed``
-        therefore also counts as old if an original run had a split brain and an outage that was at least as long.
+        ``changed`` is the run with the fix. A split brain in an original run can hide a slow recovery. If that run's
+        outage was at least as long as the outage in ``changed``, the fix is not blamed for the slow recovery.
         """
         if self.first.showing(kind):
             return True
@@ -346,9 +346,9 @@ class Confirmed:
     def remedy(self) -> tuple[Remedy, Attempt] | None:
         """Return the remedy to report for this finding, with its test result, or None if there is no viable remedy.
 
-        An assessment may recommend one combined change for all findings. For a finding that fails the assessment,
-        the remedy is then the part of that change that addresses it, or the whole change if there is no such part.
-        In all other cases, the remedy is the smallest candidate that no run has refuted.
+        An assessment may recommend one combined change for all findings. If it does, and this finding fails the
+        assessment, the remedy is the part of the change that addresses this finding. If no part does, the remedy is
+        the whole change. In all other cases, the remedy is the smallest candidate that no run has refuted.
         """
         if (fix := self.case._fix) and not self.is_accepted:
             attempt, own = self.attempt(fix.change.settings), fix.parts.get(self.kind)
@@ -434,8 +434,8 @@ class Confirmed:
 def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
     """Group findings by kind and remedy. Groups that fail the assessment come first, the most severe first.
 
-    Data losses with different causes stay in separate groups. So do findings of which only one is accepted, or only
-    one is deliberately allowed by the configuration.
+    Data losses with different causes stay in separate groups. Accepted findings are kept apart from the others, and
+    so are findings that the configuration deliberately allows.
 
     The first finding of a group represents it. A finding with a verified remedy is preferred, then one whose remedy
     is being tested, and then the largest.
@@ -468,8 +468,8 @@ def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
 def combination(groups: Sequence[Sequence[Confirmed]]) -> tuple[Remedy, list[Confirmed]] | None:
     """Merge the verified remedies into one change, and return it with the findings that it must remove.
 
-    Return None if no remedy is verified. If two remedies set the same key, the remedy that is a candidate for more
-    findings wins.
+    Return None if no remedy is verified. If two remedies set the same key, use the value from the remedy that more
+    findings list as a candidate.
     """
     leads = [group[0] for group in groups if not group[0].is_accepted]
     chosen = [

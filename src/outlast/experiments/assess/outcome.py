@@ -43,8 +43,8 @@ class Sighting:
     """One occurrence of a finding, in one run.
 
     Attributes:
-        rules: The identifiers of what explains the finding: the root-cause rule that matched the run, and any
-            causes of lost writes (keys of ``CAUSES``).
+        rules: The IDs of the finding's causes: the root-cause rule that matched the run, and any causes of lost
+            writes (keys of ``CAUSES``).
         advice: The remedy that the root-cause rule suggests.
         moves: Whether ``advice`` would ``raise`` or ``lower`` a setting, by setting name. It is used to detect
             contradictory advice.
@@ -255,8 +255,8 @@ def _already_broken(checks: list[Document]) -> dict[str, str]:
 def _in_one_line(message: str) -> str:
     """Shorten an error message to one line.
 
-    The lines after the first are output quoted from a program. The last of them that looks like an error, or else
-    the very last, is appended to the first line.
+    The lines after the first quote a program's output. The result is the first line plus the last quoted line that
+    looks like an error. If no line looks like an error, the last quoted line is used.
     """
     first, *quoted = message.splitlines() or [""]
     errors = [line for line in quoted if re.search(r"(?i)error|fatal|alert|panic", line)] or quoted
@@ -299,7 +299,8 @@ def _node_roles(report: Document) -> list[tuple[str, str]]:
 def _has_primary(report: Document) -> bool:
     """Whether the cluster had a primary at the end of the run.
 
-    That is so if a node was last observed as a primary, or if the replicas could be compared after the run.
+    That is so if a node was last observed as a primary. A result for ``replicas_equal`` also proves it, because that
+    check compares the standbys with the primary after the run.
     """
     return "primary" in dict(_node_roles(report)).values() or report["replicas_equal"] is not None
 
@@ -319,8 +320,8 @@ def _disturbed_primary(report: Document) -> bool:
 def _recovered_unaided(report: Document) -> bool:
     """Return whether the longest outage ended before the first fault was healed. False if no fault was healed.
 
-    This is possible even in a split brain: a proxy can move the clients to the new primary while the old primary
-    still accepts writes.
+    Even in a split brain, the outage can end that early: a proxy can move the clients to the new primary while the
+    old primary still accepts writes.
     """
     healed_s = min(
         (fault["healed_s"] for fault in report["faults"] if fault["healed_s"] is not None), default=0

@@ -49,7 +49,7 @@ def _faults(report: Document) -> Iterator[TimelineEvent]:
 
 
 def _roles(report: Document) -> Iterator[TimelineEvent]:
-    """Yield each server's changes of role. If a standby is unreachable and returns as a standby, that is omitted."""
+    """Yield each server's changes of role. Skip a standby that becomes unreachable and returns as a standby."""
     roles: dict[str, str] = {}
     changes = [change for change in report["transitions"] if change["source"] == "node"]
     answered: dict[str, str] = {}

@@ -1,4 +1,7 @@
-"""Reads histories in any registered format, and declares the formats that are not specific to one database system."""
+"""Reads histories in any registered format.
+
+``BUILT_IN`` lists the formats that are not specific to one database system.
+"""
 
 from __future__ import annotations
 
@@ -119,7 +122,7 @@ def read_history_text(
 
 
 def _refuse_blank(path: Path) -> None:
-    """Raise HistoryError if the file is blank, which suggests that the program that writes it has failed."""
+    """Raise HistoryError if the file is blank. A blank file suggests that the recording program failed."""
     with open_text(path) as stream:
         if not stream.read(1 << 16).strip():
             hint = "check that the program that writes this file ran successfully"

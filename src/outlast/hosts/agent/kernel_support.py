@@ -46,7 +46,7 @@ class KernelSupport:
         return self._native_queue is None
 
     def assign(self, rules: Iterable[Rule]) -> list[Rule]:
-        """Return the rules, with ``by_netem`` set on each rule whose delay the kernel's netem qdisc will produce.
+        """Return the rules, and set ``by_netem`` on each rule that will use the netem qdisc for its delay.
 
         If this kernel lacks netem, the rules are returned unchanged.
         """

@@ -19,7 +19,7 @@ def main() -> None:
     for name in (HOSTS, RESOLV_CONF):
         target = Path("/", name).resolve()
         # With systemd-resolved, /etc/resolv.conf is a symlink into /run. Each host starts with an empty /run,
-        # so the target may have to be created.
+        # so the file that the symlink points to may not exist yet.
         if not target.exists():
             target.parent.mkdir(parents=True, exist_ok=True)
             target.touch()

@@ -69,9 +69,9 @@ def files_lacking_workload(spec: ClusterSpec, stack: Stack) -> Iterator[tuple[Ho
 def _relies_on(pooler: PgbouncerConfig, lookup_users: Collection[str], user: str) -> bool:
     """Return whether a user's login through this pooler depends on ``auth_query``.
 
-    `lookup_users` are the roles with which the poolers can run ``auth_query``. The result can be True for a pooler
-    that lacks an ``auth_user``, if other poolers have one. The caller then does not add `user` to this pooler's
-    password file, because that would hide the mistake.
+    `lookup_users` are the roles with which the poolers can run ``auth_query``. A pooler may lack an ``auth_user`` by
+    mistake while other poolers have one. The result can be True for that pooler too. The caller then does not add
+    `user` to the pooler's password file, because the entry would hide the missing ``auth_user``.
     """
     if not lookup_users or pooler.auth_file is None or user in pooler.listed_users:
         return False
@@ -98,8 +98,8 @@ def _auth_user(pooler: PgbouncerConfig, database: str) -> str:
 
 def _can_query(stack: Stack, pooler: PgbouncerConfig, database: str) -> bool:
     if pooler.value("auth_type") not in ("", "md5", "scram-sha-256", "hba"):
-        # With this auth_type, the client does not log in with SCRAM. PgBouncer then cannot use the SCRAM secret from
-        # auth_query to log in to the server.
+        # With any other auth_type, the client does not log in with SCRAM. PgBouncer can use a SCRAM secret from
+        # auth_query for the server login only if the client logged in with SCRAM.
         return False
     places = [line.options.get("auth_dbname", "") for line in pooler.databases.values()]
     if not {pooler.value("auth_dbname"), *places} <= {"", "postgres", database}:

@@ -51,8 +51,8 @@ class AttachedServers(FeaturedServers):
         attached: The user's description of the cluster.
         has_schema: Whether a session has created the workload's schema.
         load_options: The connection options that confine a connection to that schema.
-        route_options: The subset of ``load_options`` that reaches the server through the clients' connection string,
-            which may lead through a pooler. It is None until that has been tested.
+        route_options: The ``load_options`` that still reach the server when a client uses its own connection string.
+            A pooler on that route may drop some options. The value is None until the route has been tested.
         route_refusal: Why the clients' connections are not confined to the schema, or "". Statements must then name
             the schema.
     """
@@ -87,7 +87,7 @@ class AttachedServers(FeaturedServers):
         self.host_versions: Mapping[str, str] = {}
         """The versions of the hosts' programs, if an assessment has read them."""
         self.sound_hosts: NodeHosts | None = None
-        """The ``node_hosts`` of an earlier run of this assessment, if they had no error. Reusing them saves time."""
+        """An error-free ``node_hosts`` result from earlier in this assessment. It saves inspecting the hosts again."""
 
     @cached_property
     def identity(self) -> IdentityCheck:
@@ -151,8 +151,8 @@ class AttachedServers(FeaturedServers):
         """Probe all servers concurrently. The result for an unreachable server holds the error."""
         await self.reach()
         nodes = self.attached.nodes
-        # Allow a longer connect timeout if a relay forwards the connections. A relay can be slow on a busy machine,
-        # and it detects a dead server by itself.
+        # Allow a longer connect timeout if a relay forwards the connections. A relay can be slow on a busy machine.
+        # The longer timeout does not hide a dead server, because the relay detects that by itself.
         wait = {} if self.relayed_timeouts is None else {"connect_timeout": str(int(LOOK_TIMEOUT_S))}
         return tuple(await asyncio.gather(*(ask(wait | self.params(node), node.name) for node in nodes)))
 
@@ -211,7 +211,8 @@ class AttachedServers(FeaturedServers):
             autocommit=True,
             prepare_threshold=None,
         )
-        # Workloads begin with DROP TABLE, so a pooler that silently ignores options must not go unnoticed.
+        # The options set search_path to Outlast's schema, but a pooler may silently ignore them. Check the result,
+        # because a workload begins with DROP TABLE, which could otherwise drop one of the user's tables.
         if user == LOAD_NAME and await fetch_within(connection, "SHOW search_path", timeout_s) != [
             (LOAD_NAME,)
         ]:
@@ -251,9 +252,9 @@ class AttachedServers(FeaturedServers):
                 params = {key: value for key, value in usual.items() if key not in ("host", "port")}
                 params |= {key: str(value) for key, value in conninfo_to_dict(own).items()}
             dsn = make_conninfo("", **params | options)
-            # Do not add target_session_attrs to the primary's route if the clients' address was discovered over SSH,
-            # because it may lead through PgBouncer. PgBouncer can keep reporting a promoted server as a standby,
-            # which would lock out only the clients that ask for a primary.
+            # Do not add target_session_attrs to the primary's route if the clients' address was discovered over SSH.
+            # That address may lead through PgBouncer, which can keep reporting a promoted server as a standby.
+            # Clients that ask for a primary would then fail to connect, although other clients could.
             if not (own and self.attached.hosts and role is Role.PRIMARY):
                 dsn = make_conninfo(dsn, target_session_attrs=wish)
             routes.append(RouteView(f"libpq-{role}", "libpq", dsn, None))

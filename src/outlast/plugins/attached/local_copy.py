@@ -59,7 +59,7 @@ _REPLACED: Final = (
 )
 """The keys for which the running cluster overrides any configuration files that are imported with it."""
 _TRACE: Final = 6
-"""How strong the evidence for a cluster manager is if it did not respond, but the servers show signs of it.
+"""The evidence score of a cluster manager that did not respond but has left signs on the servers.
 
 It is below ``DEFINITE``, so a manager whose own configuration was read takes precedence.
 """
@@ -173,9 +173,9 @@ class LiveImporter:
             take_sync(draft, at, "off")
 
     def _differences(self, primary: Survey) -> list[str]:
-        """Return warnings about what the lab does not reproduce, because it gives all servers the primary's settings.
+        """Return warnings about what the lab does not reproduce. The lab gives all servers the primary's settings.
 
-        They cover unreachable and delayed standbys, and durability settings that differ by server, role or
+        The warnings cover unreachable and delayed standbys, and durability settings that differ by server, role or
         database.
         """
         found = []
@@ -260,7 +260,8 @@ async def _find_manager(attached: AttachedSpec, connection: Connection, live: Li
     """Look for a cluster manager when the cluster was attached without one.
 
     A proxy that handles failovers, such as Pgpool-II, is recorded in ``live`` unless another manager was found.
-    Raises ClusterError if the servers show signs of a manager that the cluster should have been attached with.
+    Raises ClusterError if the servers show signs of a manager that performs switchovers. The user should then attach
+    the cluster again, with that manager.
     """
     for attachment in ATTACHMENTS.values():
         if not isinstance(attachment, SwitchoverAttachment):

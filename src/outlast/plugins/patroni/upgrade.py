@@ -28,7 +28,7 @@ from outlast.systems.wait import wait_for_with_logs, wait_until_ready
 
 NEW_DATA: Final = "data.upgraded"
 STOPPING: Final = "stopping"
-"""A marker file on a host whose Patroni may be shutting down, and so must not be treated as running."""
+"""A marker file on a host whose Patroni may be shutting down. That Patroni must not be treated as running."""
 ASIDE: Final = "aside"
 """A marker file on a host whose server has every commit and runs, or is about to run, outside Patroni."""
 REPLICATING: Final = "upgrade-replicates"
@@ -71,8 +71,8 @@ class UpgradablePatroni(PatroniCluster):
         folders = ("-b", str(old.install.bin_dir), "-d", "data", "-D", NEW_DATA)
         await new.utility("pg_upgrade", *folders, "-U", SUPERUSER, "-s", SOCKET_DIR, timeout_s=COPY_TIMEOUT_S)
         shutil.copy(old.data / "pg_hba.conf", copy)
-        # pg_upgrade resets the timeline to 1, so restore the old timeline ID. Otherwise the checkers would
-        # attribute the writes on a lower timeline to a second primary.
+        # pg_upgrade resets the timeline to 1, so restore the old timeline ID. Otherwise new writes would have a lower
+        # timeline than earlier writes, and the checkers would attribute them to a second primary.
         if histories := sorted(old.data.glob("pg_wal/*.history")):
             for history in histories:
                 shutil.copy(history, copy / "pg_wal")

@@ -295,7 +295,7 @@ class RemedyCatalog:
         yield from ()
 
     def faster_failover(self) -> Iterator[Remedy]:
-        """Yield remedies that shorten the manager's timeouts just enough to meet the RTO."""
+        """Yield remedies that shorten the manager's timeouts, with the aim of meeting the RTO."""
         yield from ()
 
     def faster_standby_loss(self) -> Iterator[Remedy]:

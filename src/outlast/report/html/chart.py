@@ -41,7 +41,10 @@ from outlast.report.nodes import lags
 
 BUCKETS_MAX: Final = 480
 FINE_TIMES: Final = 10
-"""How many times as many time buckets the high-resolution curves may have. They are shown when the user zooms in."""
+"""The factor by which the high-resolution curves may have more time buckets than the normal curves.
+
+The page shows the high-resolution curves when the user zooms in.
+"""
 
 FINE_SERIES_OPS: Final = 4.0
 """The minimum average number of operations per bucket for which the high-resolution curves are drawn."""

@@ -22,7 +22,10 @@ _SCRAM: Final = re.compile(r"SCRAM-SHA-256\$([1-9]\d{0,5}):([\w+/]+=*)\$([\w+/]+
 
 
 async def compare_pooler_users(hosts: Sequence[LiveHost]) -> None:
-    """Record in each host's facts the PgBouncer users whose passwords differ from another node's or PostgreSQL's."""
+    """Find the PgBouncer users whose passwords differ between nodes, or from the password in PostgreSQL.
+
+    The users' names are recorded in each host's facts.
+    """
     nodes = sorted((host for host in hosts if host.facts.server), key=lambda host: host.facts.is_standby)
     hashes = {role: secret for node in nodes for role, secret in node.password_hashes.items()}
     reference: dict[str, str] | None = None

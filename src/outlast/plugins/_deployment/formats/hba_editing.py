@@ -27,8 +27,8 @@ def insert_rule(before: FileSetting, rule: HbaRule) -> Edit:
 
 def repair_rule(line: FileSetting, version: int | None) -> Edit | None:
     """Return an edit that repairs a pg_hba line that PostgreSQL rejects, or None if no repair is obvious."""
-    # The first repair that parses is used. The old clientcert=1 usually means verify-ca. With the method cert it
-    # also checked the certificate's name, so the second repair uses verify-full.
+    # The first repair that parses is used. The old clientcert=1 usually means verify-ca. With the authentication
+    # method `cert`, PostgreSQL also checked the certificate's name, so the second repair uses verify-full.
     repairs = [
         (r'\bclientcert=(1\b|"1")', "clientcert=verify-ca"),
         (r'\bclientcert=(1\b|"1"|verify-ca\b)', "clientcert=verify-full"),

@@ -96,7 +96,8 @@ def refusal(
     Args:
         login: The database, or ``replication``, and the user. An unknown name is "".
         host: The client, as ``AddressBook.machine`` returns it, or "" for the Unix socket.
-        peers: The hosts of all nodes. A rule that matches none of them is preferred as the line to report.
+        peers: The hosts of all nodes. If a rule matches none of these hosts, its address is probably wrong, so its
+            line is reported in preference to others.
     """
     hba = parse_hba(node.hba, node.version)
     if not hba.rules or not hba.is_complete:

@@ -1,4 +1,4 @@
-"""Reads the manifests of a cluster that Crunchy's operator runs, or Percona's, which is derived from Crunchy's.
+"""Reads the manifests for Crunchy's operator and for Percona's operator, which is derived from Crunchy's.
 
 The defaults come from internal/patroni/config.go and internal/controller/postgrescluster in both projects.
 """

@@ -48,8 +48,8 @@ class RuleExample:
         cluster: The correctly configured cluster into which the test puts the lines; see
             ``tests/support/sound_clusters.py``.
         files: A pattern for the files that get the lines. If no file matches, the test creates that file.
-        replaces: The text in those files that ``bad`` or ``good`` is put in place of. By default, that is the text
-            of ``good`` if the files contain it. Otherwise the lines are appended.
+        replaces: The text that the test replaces with ``bad`` or ``good``. The default is the text of ``good``. If
+            the files do not contain that default, the test appends the lines.
         given: Edits that the test makes before it adds either ``bad`` or ``good``. Each is a file pattern, an old
             text and its replacement.
         has_escapes: Whether ``bad`` uses Python escapes, such as ``\\r``, for invisible bytes.

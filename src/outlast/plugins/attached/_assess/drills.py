@@ -13,7 +13,7 @@ from outlast.faults.process.process_signal import MANAGER
 from outlast.systems.assessment import FailureMode
 
 _RECOVERY_S: Final = 180.0
-"""The seconds that a node may take to rejoin. A real machine needs longer after a watchdog reset than a lab host."""
+"""The seconds that a node may take to rejoin. After a watchdog reset, a real machine is slower than a lab host."""
 _HOST_PARAMETERS: Final = ("to", "peers")
 
 
@@ -83,7 +83,8 @@ def is_about_one_host(drill: DrillSpec, entry: TimelineEntry, names: Mapping[str
 def harshness(failure: FailureMode) -> tuple[bool, bool, bool, bool, bool, float]:
     """Return a key that sorts the gentlest failures first.
 
-    Failures that can cause a split brain come late. Reboots come last, because Outlast cannot bring a host back.
+    Failures that can cause a split brain come late. Reboots come last, because Outlast cannot recover a host that
+    fails to boot.
     """
     drill = failure.drill
     faults = [entry for entry in drill.timeline if entry.fault]

@@ -108,7 +108,11 @@ class CleanReboot(SteppedFault):
         return action
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Request the reboot. The shutdown may kill Outlast's helper process on the machine before it has replied."""
+        """Request the reboot.
+
+        A lost connection is not an error, because the shutdown may kill Outlast's helper process before the helper
+        replies.
+        """
         for action in actions_of(injection):
             agent = await self.machines.agent(action.machine)
             try:

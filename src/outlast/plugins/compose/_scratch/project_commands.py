@@ -45,7 +45,7 @@ _NOISE: Final = re.compile(
 
 
 def require_docker() -> None:
-    """Raise UnavailableError unless Compose is installed and this machine can connect to the daemon's containers."""
+    """Raise UnavailableError if Compose is missing, or if this machine cannot connect to Docker's containers."""
     program()
     require("docker")
     where = endpoint.current()

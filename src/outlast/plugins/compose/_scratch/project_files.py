@@ -47,8 +47,8 @@ def uncopyable_reason(path: Path) -> str:
 class CopiedPaths:
     """Copies files and directories into ``root``: ``/a/b`` becomes ``root/a/b``, so that nested mounts stay nested.
 
-    Data directories and archived WAL are left out. A copy of a running server's files would be inconsistent. It
-    would also not match the other data, because the copied project starts with empty volumes.
+    Data directories and archived WAL are left out. A copy of a running server's files would be inconsistent. The copy
+    would also not match the data in the project's volumes, because the copied project starts with empty volumes.
 
     Attributes:
         emptied: The directories whose contents the last ``scan`` left out.

@@ -32,7 +32,7 @@ class ManifestCheck:
     find: Callable[[OperatedCluster], Iterable[Problem]]
 
     def __call__(self, deployment: Deployment) -> Iterator[Problem]:
-        """Yield the check's problems, each with the operator's advice added as values for its message placeholders."""
+        """Yield the check's problems. The operator's advice supplies default values for their message placeholders."""
         if cluster := deployment.operated:
             with suppress(UnknownValueError, WrongTypeError):  # the rules in reading.py report these
                 for problem in self.find(cluster):

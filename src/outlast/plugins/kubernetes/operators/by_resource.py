@@ -16,7 +16,7 @@ from outlast.plugins.kubernetes.operators.patroni import PRIMARY_ROLES
 from outlast.plugins.kubernetes.pod import Pod
 
 PATCH_ATTEMPTS: Final = 5
-"""How often a patch is tried. A patch can conflict, because the operator also writes to the resource."""
+"""The maximum number of attempts at a patch. An attempt can conflict with the operator's own writes to the resource."""
 
 
 class ResourceManager(ABC):
@@ -104,8 +104,8 @@ class ResourceManager(ABC):
             f"--patch={json.dumps({**patch, 'metadata': metadata})}",
             f"--subresource={self.subresource}",
         ]
-        # Pass an object on stdin. Given a name, kubectl would first read the subresource, which needs another
-        # permission.
+        # Identify the resource by an object on stdin. If the name were an argument, kubectl would first read the
+        # subresource, and the user would also need permission for that read.
         named = {"apiVersion": read["apiVersion"], "kind": read["kind"], "metadata": {"name": self._resource}}
         try:
             await self._kubectl.run(

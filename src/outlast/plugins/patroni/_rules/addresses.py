@@ -131,8 +131,8 @@ def _refused_own_login(
 ) -> Iterator[Problem]:
     """Yield a problem if pg_hba refuses a connection from Patroni to its local PostgreSQL server.
 
-    Patroni uses the Unix socket if the setting named by ``socket_switch`` is on. Otherwise it connects to
-    localhost if PostgreSQL listens there, or else to the first listen address.
+    Patroni uses the Unix socket if the setting named by ``socket_switch`` is on. Otherwise it prefers localhost. If
+    PostgreSQL does not listen on localhost, Patroni uses the first listen address.
     """
     listen = node.address.listen.text
     if not re.fullmatch(r"[\d.*,: ]+", listen):

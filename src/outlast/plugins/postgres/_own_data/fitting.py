@@ -35,9 +35,9 @@ class LabFitting:
 
     Attributes:
         database: The application's database, which replaces the database named in the file.
-        user: The application's role. It replaces every owner that the loaded SQL files do not create themselves. A
-            dump lacks the memberships and attributes of the roles that own its objects, so views and foreign keys
-            owned by those roles might not work.
+        user: The application's role. It replaces each owner role that the loaded SQL files do not create. A dump
+            lacks the memberships and attributes of its owner roles. Without those, the views and foreign keys that
+            the roles own might not work.
         roles: The roles that the lab had before loading. Statements that create, alter or drop them are skipped,
             because the lab's programs depend on them. The exception is a change to the session defaults of
             ``user``.

@@ -2,7 +2,7 @@
 
 Each lab has one repository. It is in the lab's directory, so it is not on any node's disk. Archiving is configured
 with ordinary PostgreSQL parameters, so it needs no code that is specific to a cluster manager. A restore creates a
-separate server on its own host, which does not archive.
+separate server on its own host. That server does not archive its WAL.
 Source: pgBackRest's configuration and command references.
 """
 
@@ -182,7 +182,7 @@ class Repository:
         return (await self.backups())[-1]
 
     async def restore(self, server: PostgresServer, backup: Backup, target: RecoveryTarget) -> None:
-        """Restore a backup into a stopped server's data directory. It recovers to ``target`` when it starts.
+        """Restore a backup into a stopped server's data directory, for recovery to ``target`` at the next start.
 
         The restored server does not archive its WAL. Raises ClusterError.
         """

@@ -25,7 +25,7 @@ async def download(version: str, staging: Path, program: str = "PostgreSQL") -> 
         stdin=asyncio.subprocess.DEVNULL,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.PIPE,
-        start_new_session=True,  # Ctrl-C then reaches only the parent, which kills the child.
+        start_new_session=True,  # Keeps Ctrl-C from the child. The finally block kills the child.
     )
     try:
         out, err = await asyncio.wait_for(process.communicate(), timeout_s)

@@ -36,7 +36,7 @@ def split_sqlstate(message: str) -> tuple[str, str]:
 
 @cache
 def _libpq() -> ctypes.CDLL:
-    """Return a library through which the libpq that psycopg uses can be called."""
+    """Return a ctypes handle for calling the same libpq that psycopg uses."""
     if pq.__impl__ == "python":
         return cast("ctypes.CDLL", sys.modules["psycopg.pq._pq_ctypes"].pq)
     return ctypes.CDLL(sys.modules[pq.PGconn.__module__].__file__)

@@ -33,7 +33,7 @@ def edits_of_backends(backends: Iterable[Section], change: SettingsChange) -> li
 def _with_followers(
     settings: Mapping[str, JsonValue], backend: Section, change: SettingsChange
 ) -> dict[str, JsonValue]:
-    """Return ``settings``, plus explicit values for the unset timings that default to one of those settings.
+    """Return ``settings``, plus a value for each unset timing whose default follows a changed setting.
 
     For example, ``fastinter`` defaults to ``inter``, so a change of ``inter`` would change it too. Each such timing
     gets the value with which the change was tested.

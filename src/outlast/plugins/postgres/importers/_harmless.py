@@ -35,8 +35,8 @@ OF_THE_MACHINE: Final = re.compile(
 )
 """Matches the parameters whose valid values depend on the machine.
 
-This machine may reject a value that the user's machine accepts. A rejected value of any other parameter may keep the
-user's server from starting too.
+If this machine rejects such a value, the user's machine may still accept it. For any other parameter, a value that
+fails here may also keep the user's server from starting.
 """
 
 LOGGING: Final = re.compile(
@@ -59,10 +59,10 @@ def is_harmless_key(key: Path) -> bool:
 
 
 def is_password(name: str) -> bool:
-    """Return whether a setting holds a password or names a file of them. The lab generates its own passwords.
+    """Return whether a setting holds a password or names a password file.
 
-    A password that the import leaves out counts as harmless. Other secrets, such as an access key, may change how
-    the cluster behaves if they are left out. This test is therefore narrower than ``is_secret``.
+    The import can safely leave out a password, because the lab generates its own. Leaving out another secret, such as
+    an access key, may change how the cluster behaves. This test is therefore narrower than ``is_secret``.
     """
     return (
         re.search(r"(pass(word|wd|file)?|authkey|token)(_file|_superuser|_admin|_standby|\d+)?$", name, re.I)

@@ -38,7 +38,7 @@ class Mark:
 
     Attributes:
         newest: The ID of the newest row.
-        updated: The ID of the newest row whose type is UPDATE.
+        updated: The ID of the newest row whose ``operation_type`` column is 'UPDATE'.
         at_ns: The monotonic time at which the primary was queried.
     """
 
@@ -52,7 +52,7 @@ class Acked:
     """The rows whose writes have been acknowledged so far in a soak test, read from the writer's recorded operations.
 
     Attributes:
-        recording: The directory that the writer records to. It may still be growing.
+        recording: The directory that the writer records to. The writer may still be running.
     """
 
     recording: Path

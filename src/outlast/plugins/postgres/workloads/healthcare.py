@@ -58,7 +58,11 @@ class HealthcareWorkload(SqlWorkload):
         "JOIN appointments AS a ON a.chief_complaint = l.context->>'number' "
         f"WHERE l.action = '{ACTION}' AND a.appointment_type = '{TYPE}' ORDER BY 1"
     )
-    """The final read returns a number only if both of its rows exist, so a partial transaction counts as lost."""
+    """The query for the final read.
+
+    It returns an operation's number only if both the appointment and the audit log entry exist. A partial transaction
+    therefore counts as lost.
+    """
 
     parameters: ClassVar[tuple[Parameter, ...]] = (
         small_int("reads_percent", 50, "percentage of operations that are reads", maximum=100),

@@ -33,7 +33,7 @@ _OTHER_SERVICE: Final = re.compile(
 
 
 def find_compose(repository: RepositoryFiles) -> Iterator[Unreviewable]:
-    """Describe each Compose project that runs a PostgreSQL cluster, once for each command suggested for it."""
+    """Describe each Compose project that runs a PostgreSQL cluster. Yield one entry per suggested command."""
     projects = [file for file in repository.of("compose") if ".override." not in file.path.name]
     for project in [file for file in projects if file.mentions or file.has(r"(?i)postgres|\bpg|build:")][
         :TRIALS_MAX

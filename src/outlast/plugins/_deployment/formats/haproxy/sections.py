@@ -48,9 +48,9 @@ _FLAGS: Final = re.compile(
 _COMMON_OPTIONS: Final = re.compile(
     r"check|check-ssl|port|addr|(fast|down)?inter|rise|fall|on-marked-down|maxconn"
 )
-"""Common server options, which are never read as the value of the preceding word.
+"""Common server options. The parser never reads one of these words as an option's value.
 
-That word may be an option that this parser does not know, and that takes no value.
+Otherwise an unknown option that takes no value would swallow the option after it.
 """
 _OPPOSITES: Final = {"enabled": "disabled", "disabled": "enabled"}
 _REQUEST: Final = re.compile(r"(?:GET|OPTIONS|HEAD) (/\S*)")
@@ -248,10 +248,11 @@ class Section:
 
     @property
     def loses_request(self) -> bool:
-        """Whether the section's own ``http-check`` rules discard the request that it inherits from ``defaults``.
+        """Whether HAProxy 2.2 and later discard the check request that this section inherits from ``defaults``.
 
         This happens when ``option httpchk`` is inherited, and the section has an ``expect`` rule but no
-        ``send`` rule. Before HAProxy 2.2, the inherited request still applies, so ``steps`` includes it.
+        ``send`` rule. Older versions keep the request. This class does not know the version, and ``steps`` always
+        keeps the request.
         """
         if self.check is None or self.check.words[1] != "httpchk" or self.check in self.lines:
             return False
@@ -305,7 +306,10 @@ class Section:
 
     @property
     def may_lead_to_patroni(self) -> bool:
-        """Whether only the health check's path suggests Patroni, for example because the check's port is missing."""
+        """Whether the check's path suggests Patroni, but nothing else identifies the servers.
+
+        For example, the check's port may be missing.
+        """
         return self.leads_to == "unknown" and self.endpoint in _TELLING_PATHS
 
     @property

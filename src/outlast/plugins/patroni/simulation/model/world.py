@@ -20,9 +20,9 @@ class World(Surroundings):
 
     Attributes:
         changed_at: The virtual time of the last ``refresh`` call or the last change to an etcd key. Changes to the
-            status key, and changes that only update a WAL position, do not count.
+            /status key do not count. Neither do changes that only update a WAL position.
         membership_changed_at: The virtual time of the last change to an etcd key that standbys act on. Changes to
-            the /sync key do not count. Neither do updates to a standby's member key that keep its etcd lease.
+            the /sync key do not count. A change to a standby's member key counts only if its etcd lease changes too.
         faults: The number of active faults.
         leaders: The holders of the leader key, in order.
     """

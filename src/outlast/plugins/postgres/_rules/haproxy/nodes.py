@@ -27,7 +27,7 @@ def servers_by_node(
 ) -> dict[DatabaseNode, list[Server]]:
     """Return, for each database node, the ``server`` lines of an HAProxy backend that match it best.
 
-    The host alone is not enough, because other lines may name the same host with the ports of another cluster.
+    The match also considers ports, because other lines may name the same host with the ports of another cluster.
     """
     on_host: dict[DatabaseNode, list[Server]] = {}
     for server in backend.servers:
@@ -45,7 +45,7 @@ def servers_by_node(
 def candidates(
     haproxy: HaproxyConfig, deployment: Deployment
 ) -> Iterator[tuple[HaproxyBackend, Server, DatabaseNode]]:
-    """Yield each ``server`` line in HAProxy's backends for writes that leads to a node that can become the primary."""
+    """Yield the ``server`` lines of HAProxy's write backends, but only for nodes that can become the primary."""
     for backend in haproxy.write_backends:
         for node, servers in servers_by_node(backend, haproxy, deployment).items():
             if node.may_lead:
