@@ -149,3 +149,9 @@ async def test_a_setting_is_not_credited_with_a_finding_whose_cause_it_does_not_
     whole_change = {**timeline.settings, "patroni.retry_timeout": 4}
     assert result.recommendation.settings == whole_change
     assert credited[:2] == [timeline.settings, whole_change]
+
+
+async def test_a_failure_is_marked_although_its_figures_meet_the_objectives(assess):
+    text = summary(await assess(ScriptedLabs(lambda drill, _: Happening(failover=True)), rto_s=30))
+    assert "blip (demotion) [FAIL] none" in text
+    assert text.count("[FAIL] none") == 1

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.history.assessment import Assessment, TestedFailure
+from outlast.history.assessment import Assessment, FindingKind, TestedFailure
 from outlast.report.assessment._columns import add_columns
 from outlast.report.assessment._exceptions import longest_judged_s, remaining_risks
 from outlast.report.assessment._with_fix import (
@@ -94,12 +94,17 @@ def _row(row: RecoveryRow, assessment: Assessment) -> list[Span]:
     elif failure.accepted and False not in (failure.meets_rpo, failure.meets_rto):
         marks.append("accepted")
     elif row.failed and failure.meets_rto is None and not failure.outage_ended:
-        marks.append("did not recover unaided")
+        # After a needless demotion, the outage lasts as long as the fault, and says nothing about recovery.
+        if FindingKind.NEEDLESS_FAILOVER not in failure.fails_with:
+            marks.append("did not recover unaided")
     elif failure.note and failure.meets_rto is None and failure.outage_ended and not row.findings:
         marks.append("downtime not judged")
     mark = ", ".join(filter(None, marks))
+    label = f"{failure.name} ({mark})" if mark else failure.name
+    if row.failed and False not in (row.rpo.met, failure.meets_rto):
+        label += " [FAIL]"  # neither figure carries the mark
     return [
-        (f"{failure.name} ({mark})" if mark else failure.name, "red" if row.failed else ""),
+        (label, "red" if row.failed else ""),
         cell_span(row.rpo, is_accepted=failure.accepted),
         cell_span(RecoveryCell(judged_downtime(failure), failure.meets_rto), is_accepted=failure.accepted),
         cell_span(cell_with_fix(assessment, failure.name)),

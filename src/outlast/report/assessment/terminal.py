@@ -9,6 +9,7 @@ from typing import Final
 
 from rich.console import Console
 
+from outlast.history._programs import OUTPUT_FILE
 from outlast.history.assessment import Assessment, ConfigChange, TriedRemedy
 from outlast.report._lab_differences import add_differences
 from outlast.report._review import add_review
@@ -189,6 +190,7 @@ def _finding(out: Lines, entry: FindingEntry, verbose: bool, *, is_programs: boo
         _timeline(out, entry)
     if is_programs:
         out._advice("Advice", entry._advice)
+        out.command("Output", finding.store and f"{finding.store}/{OUTPUT_FILE}")
     elif finding.remedy is None:
         out.field(
             "No fix", sentence(finding.no_remedy) if entry.fails or finding.remaining_risk or verbose else ""
