@@ -48,8 +48,9 @@ class SystemContract(LabContract):
     """Tests that every system must pass. A subclass must set ``system``.
 
     Attributes:
-        unchecked_capabilities: Capabilities whose signatures are not checked, because the cluster matches them
-            only through an unrelated method of the same name.
+        unchecked_capabilities: The capabilities to skip when method signatures are checked. Outlast detects a
+            capability by its method names. List a capability here if the cluster does not implement it, but has
+            unrelated methods with the same names.
     """
 
     unchecked_capabilities: ClassVar[tuple[str, ...]] = ()

@@ -196,7 +196,12 @@ def host_table(rules: Sequence[Rule], address: str) -> list[NetlinkMessage]:
 
 
 def sending_table(rules: Sequence[Rule], address: str, device: str, index: int) -> list[NetlinkMessage]:
-    """Return the batch that duplicates a host's outgoing packets on its own device, given by name and index."""
+    """Return the netlink messages that set up the duplication of a host's outgoing packets.
+
+    Args:
+        device: The name of the host's network interface.
+        index: The index of the same interface.
+    """
     table = _Table(nft.FAMILY_NETDEV)
     table.chain(device, nft.HOOK_EGRESS, 0, device)
     for rule in rules:

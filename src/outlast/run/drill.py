@@ -200,8 +200,9 @@ class _DrillDriver(RunDriver):
     ) -> Nemesis | ManualNemesis | Bystander:
         """Return the object that is in charge of the faults during the run.
 
-        This is ``manual`` if the caller injects the faults. If the user breaks things by hand, it is a
-        ``Bystander``, which only watches. Otherwise it is a ``Nemesis``, which follows the drill's timeline.
+        - ``manual``, if given: a program injects the faults through Outlast's Python API.
+        - A ``Bystander`` in the ``by-hand`` drill: the user breaks the cluster, and Outlast only watches.
+        - Otherwise a ``Nemesis``, which injects the faults of the drill's timeline.
         """
         subject = self._subject
         cluster, plan, observer = subject.cluster, subject.prepared.plan, subject.observer

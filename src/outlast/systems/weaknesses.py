@@ -17,12 +17,13 @@ class Expected:
     """The failure that a drill is expected to find.
 
     Attributes:
-        checks: The checks that are expected to fail. At least one of them fails, and all other checks must pass.
+        checks: The checks that the weakness can make fail. The drill has found the weakness if at least one of them
+            fails. A failure of any other check is unexpected.
         why: The weakness, in one sentence.
         must: Whether the suite fails if the drill does not find the weakness.
         anomalies: The expected anomaly types. If any are listed, a finding with another anomaly is unexpected.
-        told: For a weakness that makes no check fail, the outcome that at least one client operation must have. For
-            example, "local" is a commit that succeeded without waiting for a standby. Otherwise "".
+        told: The outcome that a client must be told at least once, or "". Set it for a weakness that makes no check
+            fail. For example, the outcome "local" means that a commit succeeded without waiting for a standby.
     """
 
     checks: tuple[str, ...]

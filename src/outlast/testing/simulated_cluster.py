@@ -207,7 +207,7 @@ class SimulatedHost:
         pids: Sequence[int] = (),
         tree: bool = False,
     ) -> list[int]:
-        """Suspend, resume or kill processes. Any other signal asks them to stop."""
+        """Signal processes. SIGSTOP suspends, SIGCONT resumes, SIGKILL kills, and other signals request an exit."""
         if not self.is_on:
             raise HostError(f"{self.name} is powered off")
         reached = [pid for pid in pids if pid in self._running]

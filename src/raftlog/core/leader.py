@@ -30,9 +30,8 @@ def _propose(raft: Raft, message: Message) -> None:
     if raft.id not in raft.progress:
         raise ProposalDropped("this leader is no longer a member")
     if raft.transferee != NOBODY:
-        raise ProposalDropped(
-            f"leadership is being transferred to node {raft.transferee}"
-        )  # thesis §3.10, step 1
+        # A leader accepts no proposals during a transfer (thesis §3.10, step 1).
+        raise ProposalDropped(f"leadership is being transferred to node {raft.transferee}")
     entries = list(message.entries)
     normal = EntryKind.NORMAL
     for offset, entry in enumerate(entries):

@@ -256,7 +256,8 @@ class Fleet:
 _GROUP_A_PARTITION: Final = FleetPlan(nodes=10, partitions=1_000, shards=1_000)
 """A fleet with as many shards as partitions.
 
-Only 10 of the 1,000 nodes (2 of the 200 cells) are simulated, because cells are independent.
+This plan simulates only 10 nodes instead of the default 1,000. Each shard stays within one cell (a fixed set of five
+nodes, one in each zone). Cells are therefore independent, and two cells can represent the whole fleet.
 """
 PLANS: Final = {
     "cells": FleetPlan(),

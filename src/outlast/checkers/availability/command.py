@@ -25,7 +25,7 @@ class CommandEnded:
     """Passes if the program exited with status 0, or stopped when it was asked to.
 
     Attributes:
-        workload: The function name of the operations that the program reported.
+        workload: The name under which the history records the program's operations.
     """
 
     workload: str = "command"

@@ -562,9 +562,11 @@ class Assessor:
     async def _outcome(self, trial: Trial, labs: Executor | None, seed: int) -> RunOutcome:
         """Run a trial (one drill on one configuration), and return the outcome.
 
-        Only the trial's first run may reuse the lab of another drill. If that run has an unexpected finding or is
-        inconclusive, it is repeated in a new lab. A finding from the reused lab counts even if the new lab does not
-        reproduce it, because the reused lab had passed a health check.
+        Only the trial's first run may reuse the lab of another drill. A run in a reused lab is repeated in a new
+        lab if the run is inconclusive or has an unexpected finding.
+
+        A reused lab has passed a health check before the run. A finding from that lab therefore counts, even if the
+        new lab does not reproduce the finding.
         """
         experiment, drill = trial.experiment, trial.experiment.drill
         if labs is None:

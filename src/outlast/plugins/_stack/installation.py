@@ -67,9 +67,9 @@ _REFUSED: Final = re.compile(
 
 
 class Installation:
-    """Starts a lab cluster from the user's configuration files for the first time.
+    """Performs the first start of a lab cluster that runs the user's configuration files.
 
-    If a step fails, the ClusterError quotes the output or the logs of the program that failed.
+    If a program fails during the start, the ClusterError quotes that program's output or logs.
     """
 
     def __init__(

@@ -52,8 +52,8 @@ def review_of(
         return None
     review = review_found(found, ignore, cluster, rto_s)
     has_only_templates = not review.clusters and any(item.rule == "not-rendered" for item in review.items)
-    # If the files hold unrendered templates but no cluster, return a review only if it found an error. Otherwise the
-    # review of one stray file would make the whole repository look reviewed.
+    # Unrendered templates cannot be reviewed. If no cluster was found besides them, the review covers only a few
+    # other files. A result without errors is then dropped, because it would suggest that the templates passed too.
     return None if has_only_templates and all(item.severity != "error" for item in review.items) else review
 
 

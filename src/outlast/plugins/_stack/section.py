@@ -84,8 +84,8 @@ class StackFacts(TypedDict):
         cluster: The name of the cluster that the user selected from the files. The key is absent if the user
             selected none.
         patch: The diffs that are applied to the lab's copies of the files, by path. They hold an assessment's fix.
-        gap: The first difference between the lab and production that could make the cluster fail only in the lab, or
-            "".
+        gap: Something that the user's files need and the lab lacks, such as a script, or "". It may cause a failure
+            that production would not have. If there are several gaps, this is the first that Outlast recorded.
         unobserved: The facts that the lab had to assume because ``outlast collect`` did not observe them, or "".
         versions: The versions of the lab's programs. They are added when the lab is created.
         manager: The cluster manager: ``patroni``, ``repmgr``, ``pgpool``, or ``streaming`` if there is none. Among

@@ -25,7 +25,7 @@ async def opened_environment(lab: Lab, node: str | None) -> dict[str, str]:
         direct["PGPASSFILE"] = attached.secrets.passfile
     if not attached.platform:
         return direct
-    # Imported here, because only clusters on a platform such as Kubernetes need this module.
+    # The import is deferred, because this function needs it only for a cluster on a platform such as Kubernetes.
     from outlast.plugins.attached.guarded import attached_cluster
 
     cluster = attached_cluster(lab, attached.cluster(), attached)

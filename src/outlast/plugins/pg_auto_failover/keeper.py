@@ -147,10 +147,8 @@ async def command(
 ) -> Completed:
     """Run a pg_autoctl command on a host and wait for it. Raises ClusterError with its output if it fails."""
     program, install = program_of(spec, PROCESS), find(spec.version, postgres_origin(spec))
-    env = {
-        **await _environment(spec, host, install),
-        "PG_AUTOCTL_DEBUG": "1",
-    }  # some commands are hidden without PG_AUTOCTL_DEBUG
+    # Some commands are hidden without PG_AUTOCTL_DEBUG.
+    env = {**await _environment(spec, host, install), "PG_AUTOCTL_DEBUG": "1"}
     done = await host.run(
         Program(PROCESS, [program, *arguments], LOG, env=env, uid=POSTGRES_UID), timeout_s=timeout_s
     )

@@ -46,10 +46,8 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         for name in own
         if name in stated
     }
-    failback = {
-        "auto_failback": "on",
-        "auto_failback_interval": "5",
-    }  # auto_failback reattaches a standby once it is streaming again
+    # auto_failback reattaches a standby once it is streaming again.
+    failback = {"auto_failback": "on", "auto_failback_interval": "5"}
     own |= {name: value for name, value in failback.items() if name not in stated}
     texts = {
         "pgpool.conf": pgpool_conf(spec, own, releases.OLDEST),

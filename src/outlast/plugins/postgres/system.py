@@ -52,8 +52,8 @@ class PostgresSystem(System[ClusterT]):
     """The base class of a PostgreSQL manager.
 
     Attributes:
-        needs_extension: Whether the manager needs a PostgreSQL extension that the builds which Outlast downloads do
-            not include.
+        needs_extension: Whether the manager needs an extension that is missing from Outlast's downloadable
+            PostgreSQL builds.
         failure_catalog: The class that lists the failure scenarios that an assessment tests.
         remedy_catalog: The class that lists the setting changes that may fix a finding of an assessment.
         replication_mode: Returns how a cluster's commits wait for its standbys.
@@ -78,7 +78,7 @@ class PostgresSystem(System[ClusterT]):
     """
 
     def check(self, spec: ClusterSpec) -> None:
-        """Refuse rows that the dataset cannot generate, and data files that cannot be loaded."""
+        """Raise ConfigError if the dataset or its row count is invalid, or if a data file cannot be loaded."""
         check_dataset(spec)
         check_data(spec)
 

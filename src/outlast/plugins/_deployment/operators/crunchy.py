@@ -156,7 +156,7 @@ class CrunchyCluster(PatroniOperatedCluster):
         return bool(parse_bool(self.dynamic("postgresql", "use_slots").value))
 
     def wal_volumes(self) -> Iterator[StatedNumber]:
-        """Yield the size in bytes of each set's ``walVolumeClaimSpec``, or else of its ``dataVolumeClaimSpec``."""
+        """Yield the size in bytes of the volume that holds the WAL, for each entry of ``spec.instances``."""
         for path in self.values.entries("spec", "instances"):
             claim = (
                 "walVolumeClaimSpec"

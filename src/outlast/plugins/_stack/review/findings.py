@@ -173,8 +173,12 @@ def findings_in(
 ) -> DeploymentFindings:
     """Review a cluster, or a file that belongs to no cluster. A file that cannot be read becomes a finding.
 
-    `is_only` means that the user's files hold no other cluster. If such a cluster has one directory per host, an
-    error in a top-level file such as ``hosts`` raises ConfigError instead of becoming a finding.
+    Args:
+        is_only: Whether the user's files hold exactly one cluster.
+
+    Raises:
+        ConfigError: If `is_only` is true and a top-level file of the cluster's directory has an error. This applies
+            only to a directory with one subdirectory for each host.
     """
     origin = subject.origin if isinstance(subject, UserCluster) else subject.path
     try:

@@ -181,7 +181,10 @@ def _recorded(member: SurveyedContainer, found: JoinedCluster, spec: ClusterSpec
 
 
 async def _client_login(found: JoinedCluster, spec: ClusterSpec) -> tuple[str, Login, str]:
-    """Return the clients' connection string for this copy, a login that works with it, and the database reached."""
+    """Find out how clients can log in to the temporary copy of the Compose project.
+
+    Return the connection string, a login that works, and the name of the database that the server reports.
+    """
     stack, entry = stack_of(spec), conninfo_to_dict(facts_of(spec)["entry"])
     members = {member.host: member for member in found.members}
     owners = {str(own.ip): members[host.name] for host in stack.hosts for own in host.addresses}

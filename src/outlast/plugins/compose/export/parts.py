@@ -23,7 +23,7 @@ IMAGE: Final = "outlast-compose"
 
 CONFIG: Final = "/etc/outlast"
 HOME: Final = "/var/lib/postgresql"
-"""The home directory of the postgres user, which runs every program."""
+"""The home directory of the postgres user. The project's image runs its programs as this user."""
 
 DATA: Final = f"{HOME}/data"
 DCS_DATA: Final = "/srv/etcd"
@@ -172,7 +172,7 @@ def roles_sql(passwords: Mapping[str, str], more: Sequence[str] = (), spec: Clus
 
 
 def password_script(passwords: Mapping[str, str]) -> str:
-    """Return the script that writes ~/.pgpass from the environment. The other scripts source it first."""
+    """Return the script that writes ~/.pgpass from the environment. Container entry scripts source it."""
     entries = "\n".join(f"*:*:*:{role}:${variable}" for role, variable in passwords.items())
     return f"# Passwords for libpq, from the environment.\numask 077\ncat >~/.pgpass <<END\n{entries}\nEND\n"
 

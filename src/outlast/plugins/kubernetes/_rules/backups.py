@@ -200,7 +200,11 @@ def check_schedule_fields(cluster: OperatedCluster) -> Iterator[Problem]:
 @REJECTED
 @ManifestCheck
 def check_schedule_syntax(cluster: OperatedCluster) -> Iterator[Problem]:
-    """Report a schedule that the operator cannot parse. For example, a crontab's Sunday (0) is read as month 0."""
+    """Report a schedule that the operator cannot parse.
+
+    The operator expects an extra first field for the seconds, so it reads a crontab's weekday as the month.
+    A crontab's Sunday (0) thus becomes the invalid month 0.
+    """
     if not isinstance(cluster, CloudNativeCluster):
         return
     for backup in cluster.scheduled_backups:

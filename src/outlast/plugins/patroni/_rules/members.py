@@ -37,8 +37,9 @@ from outlast.plugins.postgres.importers.conf_file import version_in
 def check_scope(deployment: Deployment) -> Iterator[Problem]:
     """Report a node whose scope, namespace or Citus group differs from that of the other nodes.
 
-    The finding is uncertain if several nodes deviate, or if the deviating node has the same name as another node.
-    In both cases, the files may describe two clusters on purpose.
+    A finding about the Citus group is always uncertain. A finding about the scope or namespace is uncertain if
+    several nodes differ, or if the reported node has the same name as another node. In these cases, the files may
+    describe two clusters on purpose.
     """
     nodes = deployment.patroni.nodes
     names = Counter(node.name for node in nodes)

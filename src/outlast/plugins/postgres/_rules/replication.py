@@ -159,7 +159,8 @@ def check_hints(deployment: Deployment) -> Iterator[Problem]:
     Servers under Patroni are skipped, because Patroni turns it on by default, and a separate rule covers them.
     """
     for server in deployment.parameter_sets:
-        # 9.3 lacks the parameter, so on 9.x it is known to exist only if a file sets it.
+        # PostgreSQL 9.3 lacks the parameter, and the review does not tell the 9.x releases apart. A 9.x server is
+        # therefore checked only if a file sets the parameter.
         is_available = bool(server["wal_log_hints"]) or not server.is_older_than(10)
         if is_available and not server.has_patroni and server.boolean("wal_log_hints") is False:
             yield Problem(server["wal_log_hints"])

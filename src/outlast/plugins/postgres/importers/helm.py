@@ -38,7 +38,8 @@ class Release:
     Attributes:
         name: The name of the release, or the chart's key in a parent chart's values, or "" for a plain values file.
         values: The chart's own values.
-        unseen: Where the file refers to further values that are not read (such as Flux's ``valuesFrom``), or None.
+        unseen: The location of a key that refers to values outside the file, such as Flux's ``valuesFrom``, or None.
+            The importer does not read those values.
     """
 
     name: str

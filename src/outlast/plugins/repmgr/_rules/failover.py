@@ -301,12 +301,8 @@ def check_location(deployment: Deployment) -> Iterator[Problem]:
     "wal_sender_timeout to {sender_s}s.",
     cost="It also stops a healthy primary that loses all other nodes for {wait_s} s, until you start it again. A "
     "standby that stalls for {sender_s} s must connect again.",
-    usual_words={
-        "also": "",
-        "wait_s": "12",
-        "check_s": "5",
-        "sender_s": "12",
-    },  # these values are computed from repmgr's default timeouts
+    # These values are computed from repmgr's default timeouts.
+    usual_words={"also": "", "wait_s": "12", "check_s": "5", "sender_s": "12"},
     rollout="Then reload PostgreSQL, restart repmgrd, and check that its process is new.",
     source="repmgr's repmgrd-physical.c, execute_child_nodes_disconnect_command",
     example=RuleExample(

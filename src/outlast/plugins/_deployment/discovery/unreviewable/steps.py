@@ -115,7 +115,10 @@ def attach_step(target: str, purpose: str) -> NextStep:
 
 
 def print_command(manager: str, image: str, texts: Iterable[str]) -> str:
-    """Return a command that prints a cluster manager's configuration in its container, or "" if the path is unknown.
+    """Return a command that prints a cluster manager's configuration file in its container.
+
+    If the file's path is unknown, the command for repmgr or Pgpool-II searches for the file. For Patroni, the
+    result is then "".
 
     Args:
         texts: The scripts and commands that may name the file.

@@ -36,7 +36,10 @@ _LONG_WORD: Final = re.compile(r"(?<![\w+/.$%\\-])[\w+/-]{16,}+={,2}+(?![\w(]|\.
 _PUBLIC_DATA: Final = re.compile(
     r"-----BEGIN [A-Z\d ]{1,40}-----(?:[^-]|-(?!----))*+|\bAAAA[\w+/]++|\b(?i:sha\d+|md5|h1)[:=-] ?[\w+/]++"
 )
-"""Matches data that looks random but is public: certificates, public SSH keys and fingerprints."""
+"""Matches the data that ``random_strings`` skips: PEM blocks such as certificates, public SSH keys and fingerprints.
+
+Private keys in PEM format match too, but ``private_keys`` finds those.
+"""
 
 
 def private_keys(file: SourceFile) -> Iterator[SecretPlace]:

@@ -113,9 +113,10 @@ class CdcSubscriber(CdcFollower):
         return end_lsn
 
     def _disable(self) -> None:
-        """Stop the apply worker, so that no row from this connection to a primary is attributed to the next one.
+        """Stop the apply worker. Raises TimeoutError.
 
-        Raises TimeoutError.
+        A worker that kept running could apply more rows from the current connection. Those rows would be recorded
+        as if the next connection had delivered them.
         """
         self._server.execute(f"ALTER SUBSCRIPTION {SUBSCRIPTION} DISABLE")
         deadline = time.monotonic() + scaled(SILENCE_MAX_S)
