@@ -127,8 +127,14 @@ class FailureList:
         return self.cloudnative.smart_shutdown_s if self.cloudnative else 0
 
     def _pod_delete(self) -> FailureMode:
+        """Return the failure that deletes the primary's pod.
+
+        The workload must outlast the primary's shutdown. Until then, a pooler's open sessions can keep writing to the
+        old primary, so the clients may seem to have recovered before the failover has begun.
+        """
         delete = step("pod_delete", "primary", _ONSET_S)
-        failure = self._failure("pod-delete", "The primary's pod is deleted", [delete], _AFTERWARDS_S)
+        longest_s = self._shutdown_s + self.failover_s + _AFTERWARDS_S
+        failure = self._failure("pod-delete", "The primary's pod is deleted", [delete], longest_s)
         return replace(failure, extra_outage_s=self._shutdown_s)
 
     def _rolling_update(self) -> FailureMode:
