@@ -15,7 +15,8 @@ from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange
 
 RECREATE: Final = (
     "Check that the data is on a volume. Recreate each database container, standbys first. Recreating the primary "
-    "stops writes and can cause a failover, so switch over before that: docker compose up -d --no-deps SERVICE"
+    "stops writes and can cause a failover, so switch over before that: docker compose up -d --force-recreate "
+    "--no-deps SERVICE"
 )
 
 

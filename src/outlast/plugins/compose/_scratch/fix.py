@@ -33,7 +33,7 @@ from outlast.plugins.postgres.editing.editor import NotEditableError
 
 _REDEPLOY: Final = (
     "(untested) Check that the data is on volumes. Then rebuild and recreate each changed container, standbys first: "
-    "docker compose up -d --build --no-deps SERVICE"
+    "docker compose up -d --build --force-recreate --no-deps SERVICE"
 )
 _NOT_BUILT: Final = (
     "The patch did not reach Patroni's file in the copy, as happens if Compose does not build the image. Its "
