@@ -39,7 +39,16 @@ GUIDES = {page.stem: page for page in sorted((ROOT / "docs/guides").glob("*.md")
 PAGES = (README, INSTALL, *TUTORIALS, *GUIDES.values())
 
 NOT_RUN = {
-    "outlast assess staging --in-place": "it needs hosts to break; tests/real/test_in_place.py runs it",
+    "outlast assess staging": "it needs an attached cluster; tests/real/test_in_place.py assesses one",
+    "outlast doctor --lab staging": "it needs an attached cluster; tests/real/test_attach.py tests it",
+    "outlast drill primary-power-off --lab staging": "it needs hosts; tests/real/test_attached_faults.py tests it",
+    "outlast detach staging": "it needs an attached cluster; the guide to existing clusters detaches one",
+    "outlast attach command.": "it is the end of a sentence in a report",
+    "outlast assess bad": "it needs hosts with mistakes; tests/real/test_mistakes.py tests it",
+    "outlast install postgresql 15": "it would change the shared cache; the install page fetches another version",
+    "outlast install postgresql-common": "it needs apt's package lists, and would change the shared cache",
+    "outlast notify": "it runs until it is stopped; tests/e2e/test_command_examples.py runs it",
+    "outlast credentials": "it only prints passwords; tests/e2e/test_command_examples.py runs it",
     "outlast drill primary-power-off --http": "it needs the reader's project; tests/drills tests --http",
     "outlast drill primary-power-off --setup": "it needs the reader's project; tests/drills tests --setup",
     "outlast assess managed --rto": "it needs the reader's project; tests/drills/test_assess_program.py tests it",

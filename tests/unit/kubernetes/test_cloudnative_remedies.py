@@ -92,3 +92,10 @@ def test_a_supervised_update_is_listed_as_not_tested():
 )
 def test_the_default_limit_of_a_deletion_includes_the_smart_shutdown_that_the_operator_uses(spec, extra_s):
     assert failures_of(settings_of(**spec))["pod-delete"].extra_outage_s == extra_s
+
+
+def test_the_workload_of_a_deletion_can_outlast_the_shutdown_and_the_failover():
+    settings = settings_of(smartShutdownTimeout=120)
+    drill = failures_of(settings)["pod-delete"].drill
+    assert drill.until == "recovered"
+    assert drill.duration_s > 120 + settings.failover_s
