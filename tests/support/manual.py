@@ -40,7 +40,7 @@ PAGES = (README, INSTALL, *TUTORIALS, *GUIDES.values())
 
 NOT_RUN = {
     "outlast assess staging": "it needs an attached cluster; tests/real/test_in_place.py assesses one",
-    "outlast doctor --lab staging": "it needs an attached cluster; tests/real/test_attach.py tests it",
+    "outlast doctor --lab staging": "it needs an attached cluster; tests/real/test_in_place.py runs it",
     "outlast drill primary-power-off --lab staging": "it needs hosts; tests/real/test_attached_faults.py tests it",
     "outlast detach staging": "it needs an attached cluster; the guide to existing clusters detaches one",
     "outlast attach command.": "it is the end of a sentence in a report",
