@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from sound_clusters import write_cluster
 
-from outlast.plugins._stack.auth_query import files_lacking_workload, login_differences
+from outlast.plugins._stack.auth_query import auth_users, files_lacking_workload, login_differences
 from outlast.plugins._stack.reader import describe, stack_of
 from outlast.plugins._stack.review import review_files
 from outlast.sdk import ClusterSpec
@@ -49,6 +49,12 @@ def test_the_auth_file_stays_as_written_and_the_role_is_a_difference():
     assert not hosts
     assert "creates that role" in differences
     assert not found("pgbouncer-auth-user")
+
+
+def test_an_auth_user_without_a_password_file_is_created_without_a_password():
+    edit(POOLERS, "auth_file", ";auth_file")
+    spec = ClusterSpec(**describe(["prod"]))
+    assert auth_users(stack_of(spec), spec.database) == {"lookup": ""}
 
 
 @pytest.mark.parametrize("entry", ['"lookup" "former-secret"', ""])

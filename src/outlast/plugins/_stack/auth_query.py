@@ -44,15 +44,17 @@ def require_auth_function(stack: Stack) -> None:
 def auth_users(stack: Stack, database: str) -> dict[str, str]:
     """Return the plain-text password of each PgBouncer ``auth_user`` of the lab's database, by role name.
 
-    A role is left out if the pooler's password file lacks its plain-text password, or if its ``auth_query`` cannot run
-    in the lab.
+    The password is "" if the pooler has no password file. Such a pooler logs in without a password, for example
+    through a ``trust`` rule. A role is left out if there is a password file that lacks its plain-text password, or if
+    its ``auth_query`` cannot run in the lab.
     """
     users: dict[str, str] = {}
     for pooler in map(pgbouncer_of, running(stack, "pgbouncer")):
         user = _auth_user(pooler, database)
         password = pooler.listed_users.get(user, "")
-        if password and not secret_form(password) and _can_query(stack, pooler, database):
-            users.setdefault(user, password)
+        has_plain_password = password and not secret_form(password)
+        if user and (has_plain_password or pooler.auth_file is None) and _can_query(stack, pooler, database):
+            users[user] = users.get(user) or password
     return users
 
 
