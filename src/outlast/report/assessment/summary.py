@@ -43,6 +43,8 @@ def answer(assessment: Assessment) -> str:
         return f"This leaves out {count(len(assessment.not_selected), 'failure')} of the list. {_result(assessment)}"
     total = len(assessment.only) + len(assessment.not_selected)
     covered = sum(failure.name in assessment.only for failure in assessment.tested)
+    if not covered:
+        return _result(assessment)
     return f"This covers only {covered} of the {total} failures. {_result(assessment)}"
 
 
