@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -141,3 +142,10 @@ def test_a_function_takes_few_parameters(modules: list[Module]) -> None:
     }
     del counts["outlast.api.assessing.assess"]  # its keywords are the options of the command
     assert {name: count for name, count in counts.items() if count > PARAMETERS_MAX} == {}
+
+
+def test_no_pattern_repeats_a_group_possessively(modules: list[Module]) -> None:
+    """Before Python 3.11.5, as in Debian 12, such a pattern can match too much. Write ``(?>(?:...)*)`` instead."""
+    possessive_group = re.compile(r"(?<!\\)\)(?:[*+?]|\{[\d,]+\})\+")
+    assert possessive_group.search("(?:a|bc)*+")
+    assert [module.name for module in modules if possessive_group.search(module.text)] == []

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-DOUBLE_QUOTED: Final = r'"(?P<double>(?:[^"\\]|\\.)*+)"'
+DOUBLE_QUOTED: Final = r'"(?P<double>(?>(?:[^"\\]|\\.)*))"'
 ESCAPES: Final = {"n": "\n", "t": "\t", "r": "\r"}
 
 
@@ -36,7 +36,7 @@ def env_entries(
     The keyword arguments are the regular expressions that define the dialect.
     """
     assignment = re.compile(rf"{blank}*(?:export{blank}+)?({key}){blank}*(?:{separator}(.*))?")
-    quotes = re.compile(rf"(?ms)[ \t]*(?:'(?P<single>(?:{in_single})*+)'|{DOUBLE_QUOTED}){after_quote}")
+    quotes = re.compile(rf"(?ms)[ \t]*(?:'(?P<single>(?>(?:{in_single})*))'|{DOUBLE_QUOTED}){after_quote}")
     end = skip_to = 0
     for number, line in enumerate(text.split("\n"), start=1):
         start, end = end, end + len(line) + 1

@@ -15,7 +15,7 @@ NOT_UTF8: Final = "not valid UTF-8"
 
 _BAD_BYTE: Final = re.compile("[\udc80-\udcff]")
 _NEWLINE: Final = re.compile(r"\r\r?\n|\r")
-QUOTED: Final = re.compile(r"""(?<!\w)(?:'[^']*+'?|"(?:[^"\\]|\\.)*+"?)""")
+QUOTED: Final = re.compile(r"""(?<!\w)(?:'[^']*+'?|"(?>(?:[^"\\]|\\.)*)"?)""")
 """Matches a quoted value, up to the end of the line if it is not closed. An apostrophe in a word is not a quote."""
 _QUOTED_OR_COMMENT: Final = re.compile(rf"{QUOTED.pattern}|(?P<comment>^\s*+;|(?<!\S)#)")
 

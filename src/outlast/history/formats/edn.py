@@ -24,7 +24,7 @@ from outlast.errors import HistoryError
 from outlast.history.formats.limits import check_deadline
 
 _TOKEN: Final = re.compile(
-    r"""(?:[\s,]+ | ;[^\n]*)*+(       # commas are white space
+    r"""(?>(?:[\s,]+ | ;[^\n]*)*)(       # commas are white space
         [^\s,()\[\]{}"\\;\#^]+      # numbers, keywords, symbols: most of any history
       | [()\[\]{}]
       | "(?:[^"\\]|\\.)*"

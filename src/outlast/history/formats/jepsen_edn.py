@@ -67,7 +67,7 @@ def _with_lines(forms: list[tuple[Any, int]], text: str, line: int) -> Iterator[
 
 EDN: Final = Syntax(
     is_json=False,
-    opening=re.compile(r"(?:[\s,]+|;[^\n]*\n)*+[\[(]"),
+    opening=re.compile(r"(?>(?:[\s,]+|;[^\n]*\n)*)[\[(]"),
     records=_records,
     ending=_ending,
     general=lambda stream, file: read_jepsen_edn(stream.read(), file),

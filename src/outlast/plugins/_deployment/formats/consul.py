@@ -9,7 +9,7 @@ from typing import Final
 
 _TOKEN: Final = re.compile(
     r"(?P<skipped>\s+|(?:#|//)[^\n]*|/\*.*?(?:\*/|\Z))"
-    r'|"(?:[^"\\\n]|\\.)*+"?|<<-?(?P<tag>\w++).*?(?:^[ \t]*(?P=tag)\r?$|\Z)|[\w.+-]+|.',
+    r'|"(?>(?:[^"\\\n]|\\.)*)"?|<<-?(?P<tag>\w++).*?(?:^[ \t]*(?P=tag)\r?$|\Z)|[\w.+-]+|.',
     re.DOTALL | re.MULTILINE,
 )
 _DEPTH_MAX: Final = 16

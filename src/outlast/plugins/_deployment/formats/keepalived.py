@@ -20,8 +20,8 @@ _LINE_MAX: Final = 1024
 """The size of keepalived's line buffer, in characters. It also limits the expansion of a definition."""
 _FILES_MAX: Final = 100
 _PARAMETER_DEPTH_MAX: Final = 3
-_CODE: Final = re.compile(r'(?:[^#!"\\]|\\.?|"(?:[^"\\]|\\.?)*+"?)*+')
-_TOKEN: Final = re.compile(r'"([^"]*+)"?|([{}])|((?:\$\{\w++\}|[^\s"{}])++)')
+_CODE: Final = re.compile(r'(?>(?:[^#!"\\]|\\.?|"(?>(?:[^"\\]|\\.?)*)"?)*)')
+_TOKEN: Final = re.compile(r'"([^"]*+)"?|([{}])|((?>(?:\$\{\w++\}|[^\s"{}])+))')
 _CONDITION: Final = re.compile(r"@(\^?)(\S*)\s*(.*)")
 _DEFINITION: Final = re.compile(r"\$([A-Za-z_]\w*)=\s*(.*)")
 _PARAMETER: Final = re.compile(r"\$(?:\{(\w+)\}|(\w+)(?!\S))")

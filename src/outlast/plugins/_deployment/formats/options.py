@@ -14,8 +14,8 @@ from outlast.plugins._deployment.formats.units import split
 
 _FLAG: Final = re.compile(r"--?([a-z][\w-]*)(?:=(.*))?", re.DOTALL)
 _VALUE: Final = (
-    r"""(?:\\?"(?!-)(?P<double>(?:[^"\\]|\\\r?\n)*+)\\?"|'(?!-)(?P<single>[^']*+)'"""
-    r"""|(?P<bare>(?!--)(?:,[\s\\]*+(?=[\w.=-]++://)|[^\s"'\\])*+))"""
+    r"""(?:\\?"(?!-)(?P<double>(?>(?:[^"\\]|\\\r?\n)*))\\?"|'(?!-)(?P<single>[^']*+)'"""
+    r"""|(?P<bare>(?!--)(?>(?:,[\s\\]*+(?=[\w.=-]++://)|[^\s"'\\])*)))"""
 )
 """Matches an option's value. A list of URLs may continue on the next line.
 

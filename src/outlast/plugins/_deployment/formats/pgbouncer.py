@@ -22,7 +22,7 @@ _FILES_MAX: Final = 100
 _HEADER: Final = re.compile(r"\[([^\]]*)\]\s*(.*)")
 _ENTRY: Final = re.compile(r"""(?:'([^']+)'|"([^"]+)"|([\w.*-]++))[ \t]*=[ \t]*(.*)""")
 _INCLUDE: Final = re.compile(r"%include[ \t]+(.*)")
-_OPTION: Final = re.compile(r"(?<!\S)([^\s=]++)\s*+=\s*+(?:'((?:[^']|'')*+)'|(\S*))")
+_OPTION: Final = re.compile(r"(?<!\S)([^\s=]++)\s*+=\s*+(?:'((?>(?:[^']|'')*))'|(\S*))")
 
 
 class PgbouncerLine(NamedTuple):

@@ -9,7 +9,8 @@ from outlast.config.importers.base import Source
 from outlast.plugins._deployment.formats.settings import FileSetting
 
 _PROPERTY: Final = re.compile(
-    r"^[ \t]*+(?:[#!].*|(?P<key>[^\s=:]+)[ \t]*+[=:]?[ \t]*+(?P<value>(?:[^\\\n]|\\[\s\S])*+))", re.MULTILINE
+    r"^[ \t]*+(?:[#!].*|(?P<key>[^\s=:]+)[ \t]*+[=:]?[ \t]*+(?P<value>(?>(?:[^\\\n]|\\[\s\S])*)))",
+    re.MULTILINE,
 )
 _ESCAPE: Final = re.compile(r"\\(?:\n[ \t]*|(.))")
 

@@ -16,7 +16,7 @@ _TOKEN: Final = re.compile(
     re.IGNORECASE,
 )
 _COMMENT_MARK: Final = re.compile(r"/\*|\*/")
-_ESCAPED_END: Final = re.compile(r"(?:[^'\\]|\\.|'')*+'", re.DOTALL)
+_ESCAPED_END: Final = re.compile(r"(?>(?:[^'\\]|\\.|'')*)'", re.DOTALL)
 _ROWS_END: Final = frozenset({"\\.", "\\.\n", "\\.\r\n", "\\.\r"})
 _CHUNK_CHARS: Final = 1 << 17
 

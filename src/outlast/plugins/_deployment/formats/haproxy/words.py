@@ -15,8 +15,8 @@ VARIABLE: Final = re.compile(
 Lookup = Callable[[re.Match[str]], str]
 """Returns the text that replaces a match of ``VARIABLE``."""
 
-_PIECE: Final = re.compile(r"""'[^']*+'|"(?:[^"\\]|\\.)*+"|(?:[^\s'"#\\]|\\.?)++""", re.ASCII)
-_WORD_OR_END: Final = re.compile(rf"""(?:{_PIECE.pattern})++|(?P<comment>#)|(?P<quote>['"])""", re.ASCII)
+_PIECE: Final = re.compile(r"""'[^']*+'|"(?>(?:[^"\\]|\\.)*)"|(?>(?:[^\s'"#\\]|\\.?)+)""", re.ASCII)
+_WORD_OR_END: Final = re.compile(rf"""(?>(?:{_PIECE.pattern})+)|(?P<comment>#)|(?P<quote>['"])""", re.ASCII)
 _ESCAPE: Final = re.compile(r"""\\(?P<escaped>[ \\#'"$nrt]|x[0-9A-Fa-f]{2})""")
 _ESCAPE_OR_VARIABLE: Final = re.compile(f"{_ESCAPE.pattern}|{VARIABLE.pattern}")
 _CONTROLS: Final = {"n": "\n", "r": "\r", "t": "\t"}

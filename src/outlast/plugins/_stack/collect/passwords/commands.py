@@ -56,7 +56,7 @@ _OPTIONS: Final = (
     _PasswordOption(r"lftp", ("-u",), after_user=","),
     _PasswordOption(r"smbclient|rpcclient|net rpc", ("-U", "--user"), after_user="%"),
 )
-_GAP: Final = re.compile(r"(?:[ \t]|\\\n|,\s*+)++")
+_GAP: Final = re.compile(r"(?>(?:[ \t]|\\\n|,\s*+)+)")
 _OPTION_NAME: Final = re.compile(r"""--?[\w-]++=?(?=\\?['"])""")
 _SSHPASS: Final = re.compile(r"""(?i)\bsshpass\}?["',]*+(?:\s++-v)?[\s\\]++["']?-p(?:["'],)?[ \t]*+""")
 _AFTER_USER_OPTION: Final = re.compile(r"""[\s"']-[uUl] ?[^\s-]\S{,80}+ +-[pP] *+""")
@@ -65,7 +65,9 @@ _READS_PASSWORD: Final = re.compile(
     r"|(?<![\w.-])(?:(?P<logins>chpasswd)|(?<!/etc/)(?:smb)?passwd|kinit|cryptsetup)(?![\w./-])"
     r"|--password-stdin|--passphrase-fd"
 )
-_PRINT: Final = re.compile(r"""\b(?:echo(?: +-[neE]+)*+|printf(?: +["']?%s(?:\\+n)?["']?(?= +[^|\s]))?) +""")
+_PRINT: Final = re.compile(
+    r"""\b(?:echo(?>(?: +-[neE]+)*)|printf(?: +["']?%s(?:\\+n)?["']?(?= +[^|\s]))?) +"""
+)
 
 
 def in_options(file: SourceFile) -> Iterator[SecretPlace]:
@@ -153,7 +155,7 @@ def _piped(file: SourceFile, reader_start: int) -> Iterator[SecretPlace]:
         if not (word := file.word(printer.end(), ";&|")):
             continue
         between = file.text[word[1] : reader_start]
-        if re.fullmatch(r"(?:[ \t]|\\\n)*+\|\s*+(?:\\\n)?[^|;&\n]*", between):
+        if re.fullmatch(r"(?>(?:[ \t]|\\\n)*)\|\s*+(?:\\\n)?[^|;&\n]*", between):
             yield word[0]
 
 

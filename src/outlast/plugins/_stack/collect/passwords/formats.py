@@ -15,7 +15,7 @@ from outlast.plugins._stack.collect.passwords.settings import secret_part
 from outlast.plugins._stack.collect.passwords.source import SecretPlace, SourceFile
 
 _FORMATS: Final = (
-    (r"pgpass", r"^(?:(?:\\.|[^:\\\n])*+:){4}(?P<secret>[^\r\n]+)"),
+    (r"pgpass", r"^(?:(?>(?:\\.|[^:\\\n])*):){4}(?P<secret>[^\r\n]+)"),
     (r"pcppass", r"^(?:[^:\n]*+:){3}(?P<secret>[^\r\n]+)"),
     (r"passwd[^/]*$|pcp\.conf", r"^#?(?P<user>[^:\s]++):(?![x*!]?:)(?:TEXT)?(?P<secret>[^\r\n]+)"),
     (r"pgpool.*conf", r"password\d*\s*=\s*'TEXT(?P<secret>(?:''|[^'\n])+)"),
@@ -26,13 +26,13 @@ _FORMATS: Final = (
         r'\b(?:encrypt|master|initial_management|agent\w*|default|replication)"?\s*[=:]\s*"(?P<secret>[^"\n]+)',
     ),
     (r"zoo|jaas", r'\buser_\w+\s*=\s*"(?P<secret>[^"\n]+)'),
-    ("", r'^[; \t]*+"(?P<user>[^"$/*\n]++)"[ \t]+"(?P<secret>(?:""|[^"\n])++)"(?![ \t]*+(?:"[^"]|\\))'),
-    ("", r"(?:^|['\"])(?!\d+:)[\w.*-]++:(?:\d+|\*):(?:(?!\d)[\w*-]++:){1,2}+(?P<secret>[^\s'\"]+)"),
+    ("", r'^[; \t]*+"(?P<user>[^"$/*\n]++)"[ \t]+"(?P<secret>(?>(?:""|[^"\n])+))"(?![ \t]*+(?:"[^"]|\\))'),
+    ("", r"(?:^|['\"])(?!\d+:)[\w.*-]++:(?:\d+|\*):(?>(?:(?!\d)[\w*-]++:){1,2})(?P<secret>[^\s'\"]+)"),
     (
         "",
-        r"(?i)\b(?:user|role)\s++\W{,2}(?P<user>\w++)[^;']{,200}?\spassword\s+E?'(?P<secret>(?:''|[^'\n])++)'",
+        r"(?i)\b(?:user|role)\s++\W{,2}(?P<user>\w++)[^;']{,200}?\spassword\s+E?'(?P<secret>(?>(?:''|[^'\n])+))'",
     ),
-    ("", r"(?i)\bidentified by '(?P<secret>(?:''|[^'\n])++)'"),
+    ("", r"(?i)\bidentified by '(?P<secret>(?>(?:''|[^'\n])+))'"),
     ("", r"https?://(?P<secret>[\w.~+=-]{12,}+)@"),
     ("", r"\bauth_pass[ \t]+\"?(?P<secret>[^\s\"]+)"),
     ("", r"stats[ \t]+auth[ \t]++['\"]?[\w$.{}-]++:(?P<secret>[^\s'\"]+)"),

@@ -34,7 +34,7 @@ _STATED: Final = re.compile(r"""(?:^|[:=]|(?<=\s)(?:is|was|to|be|now|/|->))\s*+[
 _STATEMENT_CHARS: Final = 120
 _LONG_WORD: Final = re.compile(r"(?<![\w+/.$%\\-])[\w+/-]{16,}+={,2}+(?![\w(]|\.\w)")
 _PUBLIC_DATA: Final = re.compile(
-    r"-----BEGIN [A-Z\d ]{1,40}-----(?:[^-]|-(?!----))*+|\bAAAA[\w+/]++|\b(?i:sha\d+|md5|h1)[:=-] ?[\w+/]++"
+    r"-----BEGIN [A-Z\d ]{1,40}-----(?>(?:[^-]|-(?!----))*)|\bAAAA[\w+/]++|\b(?i:sha\d+|md5|h1)[:=-] ?[\w+/]++"
 )
 """Matches the data that ``random_strings`` skips: PEM blocks such as certificates, public SSH keys and fingerprints.
 
@@ -59,7 +59,7 @@ def in_urls(file: SourceFile) -> Iterator[SecretPlace]:
         for part in re.finditer(r"(?<=[/=@:])[\w%-]{8,}+(?![.=])", url["rest"]):
             if is_callback:
                 is_token = not values.is_name(part[0]) and not re.fullmatch(
-                    r"(?:[A-Z]?[a-z]{2,15}+(?![a-z])[-_]?)++", part[0]
+                    r"(?>(?:[A-Z]?[a-z]{2,15}+(?![a-z])[-_]?)+)", part[0]
                 )
             elif values.is_hexadecimal(part[0]):
                 # A commit ID has 40 hexadecimal digits, and a SHA-256 checksum has 64. Neither is secret.

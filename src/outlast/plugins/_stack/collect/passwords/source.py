@@ -14,11 +14,11 @@ Like `_CONTEXT_CHARS`, this keeps the search time linear in a file's size, even 
 
 _QUOTED: Final = re.compile(
     r"""(?P<mark>''(?=[^\s'])|\\['"]) (?:'{4}|.)+? (?P=mark)  # quoted inside a quoted value
-    | ' (?:'\\''|'"'"'|\\.|''|[^'\\\n]++)*+ '
-    | " (?:\\.|""|[^"\\\n]++)*+ " """,
+    | ' (?>(?:'\\''|'"'"'|\\.|''|[^'\\\n]++)*) '
+    | " (?>(?:\\.|""|[^"\\\n]++)*) " """,
     re.VERBOSE,
 )
-_BARE: Final = re.compile(r"""(?!['"])(?:\\[^'"\n]|[^\s'"\\]++|\\?['"]++(?=\w))++""")
+_BARE: Final = re.compile(r"""(?!['"])(?>(?:\\[^'"\n]|[^\s'"\\]++|\\?['"]++(?=\w))+)""")
 _COMMENT: Final = re.compile(r"^\s*(?:[;!]|//|--\s)|(?:^|\s)#")
 
 
@@ -97,7 +97,7 @@ class SourceFile:
     def after_user(self, place: SecretPlace, separator: str = ":") -> SecretPlace | None:
         """Return the password of a value such as ``user:password``."""
         written = self.text[place.start : place.end]
-        user = re.match(rf"(?:\$\{{[^}}]*\}}|[\w$.@\\/-])*+{separator}(?!//)(?=.)", written)
+        user = re.match(rf"(?>(?:\$\{{[^}}]*\}}|[\w$.@\\/-])*){separator}(?!//)(?=.)", written)
         if not user:
             return None
         password = place.value.split(separator, user[0].count(separator))[-1]

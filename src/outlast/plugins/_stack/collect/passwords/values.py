@@ -24,7 +24,7 @@ _TERM: Final = re.compile(
 """Technical terms with digits, such as SHA-256, 128-bit and crypt(3)."""
 _IDENTIFIER: Final = re.compile(
     r"""[\dA-F]{24} | [\dTZ:.+-]+  # a WAL segment, a time
-    | (?:[\w@-]++\.)++[a-z]{2,} | [a-z]+-[\da-f]{8,17}  # a host or a file, a resource in AWS
+    | (?>(?:[\w@-]++\.)+)[a-z]{2,} | [a-z]+-[\da-f]{8,17}  # a host or a file, a resource in AWS
     | [a-z]+/[a-z\d/+.-]+  # a relative path
     | (?:en[opsxP]|wl[psx])[\w.]{,13}  # a network interface
     """,
