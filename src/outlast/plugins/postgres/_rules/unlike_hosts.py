@@ -148,7 +148,12 @@ def check_admitted_clients(deployment: Deployment) -> Iterator[Problem]:
     problems: dict[str, Problem] = {}
     nodes = [node for node in deployment.nodes if node.may_lead and node.host]
     for node, other in permutations(nodes, 2):
-        for at, rule in parse_hba(other.hba, other.version).rules:
+        own_rules = parse_hba(node.hba, node.version).rules
+        other_rules = parse_hba(other.hba, other.version).rules
+        # Equal lists admit the same clients. Skipping them matters, because the search below takes quadratic time.
+        if [placed.rule for placed in own_rules] == [placed.rule for placed in other_rules]:
+            continue
+        for at, rule in other_rules:
             # Bootstrap rules apply to all nodes, which copy pg_hba.conf from the first node.
             if at.key.startswith("bootstrap."):
                 continue
