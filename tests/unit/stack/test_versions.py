@@ -127,6 +127,20 @@ def test_a_fix_upgrades_the_patroni_of_loose_files():
     assert change.file == "loose/versions.txt" and "+db1 patroni: patroni 4.1.6" in change.diff
 
 
+@pytest.mark.parametrize(
+    ("versions", "unlisted"),
+    [
+        ("patroni 3.0.2\n", ["db1, db2, db3"]),
+        ("db1 patroni: patroni 3.0.2\n", ["db2, db3"]),
+        ("".join(f"db{number} patroni: patroni 3.0.2\n" for number in (1, 2, 3)), []),
+    ],
+)
+def test_a_stated_patroni_that_a_node_does_not_run_prevents_a_pass(versions, unlisted):
+    loose_files(versions)
+    decisive = [difference.yours for difference in read_stack(["loose"]).differences if difference.decisive]
+    assert decisive == [f"no line gives Patroni's version on {names}" for names in unlisted]
+
+
 def test_another_tools_versions_file_is_not_an_error():
     loose_files("1.4.0\n")
     stack = read_stack(["loose"])

@@ -16,7 +16,7 @@ from outlast.plugins._deployment import repmgrd_script
 from outlast.plugins._deployment.commands import code_of
 from outlast.plugins._deployment.discovery.loose_cluster import LooseCluster
 from outlast.plugins._deployment.formats.host_names import addresses_by_name
-from outlast.plugins._deployment.hosts import CLIENT, Stack, StackHost
+from outlast.plugins._deployment.hosts import CLIENT, VERSIONS_FILE, Stack, StackHost
 from outlast.plugins._stack.first_boot import supply_first_boots
 from outlast.plugins._stack.loose.containers import place_containers
 from outlast.plugins._stack.loose.files import LooseFile, gather
@@ -44,9 +44,7 @@ def place_cluster(cluster: LooseCluster, origin: str, *, for_review: bool = Fals
     site = LooseSite(stack, files)
     if not place_containers(site, cluster.other_services):
         _place_by_address(site, manager)
-    if listing := next((loose.file for loose in files if is_version_listing(loose.file)), None):
-        site.placed.add(listing.origin)
-        read_versions(stack, listing)
+    _read_version_listing(site)
     for loose in files:
         if loose.file.origin not in site.placed and loose.code.strip():
             site.note(
@@ -60,6 +58,24 @@ def place_cluster(cluster: LooseCluster, origin: str, *, for_review: bool = Fals
         stack.differ(file.path, yours, "the lab leaves it out")
     _finish_network(site)
     return stack
+
+
+def _read_version_listing(site: LooseSite) -> None:
+    """Read ``versions.txt``. Prevent a pass if it states a version of Patroni that some node will not run."""
+    for loose in site.files:
+        if is_version_listing(loose.file) and site.stack.versions_file is None:
+            site.placed.add(loose.file.origin)
+            read_versions(site.stack, loose.file)
+        if loose.path.name != VERSIONS_FILE or "patroni" not in loose.code.lower():
+            continue
+        if unlisted := [host.name for host in site.nodes if "patroni" not in host.versions]:
+            site.placed.add(loose.file.origin)
+            site.note(
+                loose,
+                f"no line gives Patroni's version on {', '.join(unlisted)}",
+                f"the lab runs its own Patroni there; add lines such as '{unlisted[0]} patroni: patroni 3.0.2'",
+                decisive=True,
+            )
 
 
 def _place_by_address(site: LooseSite, manager: str) -> None:
