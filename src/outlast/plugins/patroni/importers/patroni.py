@@ -220,10 +220,12 @@ def _citus(walk: Walk) -> None:
     draft.warn(at, "the lab runs only one group of this Citus cluster, as plain PostgreSQL")
     settings = walk.mapping("bootstrap", "dcs")
     if "synchronous_mode" not in settings and live_config(draft) is None:
-        count = parse_int(settings.get("synchronous_node_count")) or 1
-        take_sync(
-            draft, at, "quorum", count=count, strict=parse_bool(settings.get("synchronous_mode_strict"))
-        )
+        count = parse_int(settings.get("synchronous_node_count"))
+        strict = parse_bool(settings.get("synchronous_mode_strict"))
+        if count is not None and count < 1 and not strict:
+            take_sync(draft, at, "off")
+        else:
+            take_sync(draft, at, "quorum", count=count or 1, strict=strict)
         draft.assume(Fact.SYNC, "Patroni's default with Citus", at)
 
 
