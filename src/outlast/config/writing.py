@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 from collections.abc import Mapping
+from functools import cache
 from typing import Final
 
 from pydantic import JsonValue
@@ -88,7 +89,7 @@ def _as_needs(cluster: ClusterSpec) -> dict[str, JsonValue]:
     document = to_document(cluster)
     differing = []
     for name in dict.fromkeys((*preset_names(), cluster.system)):
-        preset = to_document(load_clusters(name)[0])
+        preset = _preset_document(name)
         if preset["system"] == cluster.system:
             own = {
                 key: value for key, value in document.items() if key != "name" and value != preset.get(key)
@@ -99,6 +100,12 @@ def _as_needs(cluster: ClusterSpec) -> dict[str, JsonValue]:
                 own["ports_if_free"] = [name for name in cluster.ports_if_free if name in cluster.ports]
             differing.append({"preset": name, **own})
     return min(differing, key=len)
+
+
+@cache
+def _preset_document(name: str) -> Mapping[str, JsonValue]:
+    """Return a preset's settings. They are cached, because an assessment writes a drill file for every run."""
+    return to_document(load_clusters(name)[0])
 
 
 def yaml_text(document: Mapping[str, JsonValue]) -> str:

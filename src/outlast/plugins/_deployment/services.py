@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from pathlib import PurePosixPath
 from typing import Any, Final
 
@@ -250,6 +251,22 @@ def skip_reason(service: HostService) -> str:
 
 def configured_services(host: StackHost, without: Collection[str] = ()) -> list[HostService]:
     """Return the enabled services that have a unit, plus the services that they pull in with Wants or Requires."""
+    contents = tuple((path, file.content) for path, file in host.files.items())
+    services = _read_services(host.name, contents, frozenset(without))
+    return [replace(service, host=host) for service in services]
+
+
+@lru_cache(maxsize=64)
+def _read_services(
+    hostname: str, contents: tuple[tuple[str, bytes], ...], without: frozenset[str]
+) -> tuple[HostService, ...]:
+    """Return the enabled services of a host with these files, which are given as pairs of path and content.
+
+    The result is cached, because nearly every question about a host starts from its services. The files are part of
+    the cache key, since they change while a lab is prepared. Callers share each ``unit`` and ``argv``, and must not
+    modify them.
+    """
+    host = StackHost(hostname, [], files={path: HostFile(content) for path, content in contents})
     services, names = list[HostService](), enabled_units(host.files, host.text)
     for stated in names:  # The list grows during the loop.
         name = real_name(stated, host.files, host.text)
@@ -273,7 +290,7 @@ def configured_services(host: StackHost, without: Collection[str] = ()) -> list[
             parts = loaded_files(haproxy_arguments(unit, argv), host.files)
         config, *others = parts or [stated or usual_config(host, program)]
         services.append(HostService(host, unit, program, argv, config, tuple(others)))
-    return services
+    return tuple(services)
 
 
 def haproxy_arguments(unit: Unit, argv: list[str]) -> list[str]:

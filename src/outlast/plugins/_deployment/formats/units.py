@@ -268,7 +268,7 @@ def load_unit(name: str, paths: Iterable[str], read: Callable[[str], str], hostn
 def _assignments(text: str) -> tuple[tuple[str, str, str, int], ...]:
     """Return the section, the key, the value and the first line of each assignment.
 
-    The result is cached, because a host's units are loaded again for each question about its services.
+    The result is cached, because the hosts of a cluster mostly have the same unit files.
     """
     section, assignments = "", []
     for number, line in _logical_lines(text):
