@@ -63,12 +63,12 @@ def test_sync_modes_map_to_sync_standbys_and_voters(sync: str, number: int, vote
 def test_the_predicted_outage_is_the_sum_of_the_timeouts() -> None:
     default = settings.outage_model(load_cluster(PRESET))
     # Checks are 5 s apart, with three tries of 5 s and pauses of 2 s. Then the 30 s demote timeout and the margin.
-    assert default.outage_s == 24 + 30 + 7
+    assert default.outage_s == 24 + 30 + 9
     slower = settings.outage_model(
         load_cluster(PRESET, ["pg_auto_failover.node_considered_unhealthy_timeout=40000"])
     )
-    assert slower.outage_s == 40 + 30 + 7
-    assert settings.outage_model(load_cluster(PRESET, ["profile=fast"])).outage_s < 10
+    assert slower.outage_s == 40 + 30 + 9
+    assert settings.outage_model(load_cluster(PRESET, ["profile=fast"])).outage_s == 1.75 + 1 + 9
 
 
 def test_the_users_timeout_overrides_the_profiles() -> None:

@@ -40,7 +40,13 @@ It is outside the data directory, because base backups and rewinds overwrite tha
 """
 
 PRIORITY_DEFAULT: Final = 50
-MARGIN_S: Final = 7.0  # 5 s for the state transitions, and 2 s for a client's connect timeout
+MARGIN_S: Final = 9.0
+"""The downtime to allow on top of the monitor's timeouts.
+
+It consists of 5 s for the state transitions, 2 s for a client's connect timeout, and 2 s for one deadlock on the
+monitor. Two keepers can deadlock if they report at the same time during a failover (pg_auto_failover#705). PostgreSQL
+aborts one report after its ``deadlock_timeout`` of 1 s, and the keepers report again a second later.
+"""
 
 OUR_DEFAULTS: Final[Mapping[str, int]] = {"mend_fast_forward": 1}
 """The defaults of the settings that belong to Outlast, not to pg_auto_failover.
