@@ -110,8 +110,10 @@ def test_a_replica_cluster_needs_neither_synchronous_commits_nor_backups():
     assert not rules.keys() & {"operator-asynchronous", "no-backup"}
 
 
-def test_synchronous_mode_with_a_count_of_zero_is_asynchronous():
-    write({"db.yaml": ZALANDO.replace("synchronous_mode_strict: true", "synchronous_node_count: 0")})
+def test_a_count_of_zero_is_asynchronous_only_with_quorum_commit():
+    manifest = ZALANDO.replace("synchronous_mode_strict: true", "synchronous_node_count: 0")
+    assert "operator-asynchronous" not in found_in(manifest)
+    write({"db.yaml": manifest.replace("synchronous_mode: true", "synchronous_mode: quorum")})
     (item,) = [item for item in review_clusters(["db.yaml"]).items if item.rule == "operator-asynchronous"]
     assert "synchronous_node_count is 0" in item.summary
     assert "set it to 1" in item.correction

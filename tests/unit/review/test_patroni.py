@@ -266,9 +266,20 @@ def test_bin_dir_is_reported_only_if_it_names_a_program(tmp_path, directory, cou
     assert [item.rule for item in review_files([str(tmp_path)])].count("patroni-bin-dir") == count
 
 
-@pytest.mark.parametrize(("strict", "sync"), [("false", "off"), ("true", "strict")])
-def test_a_synchronous_node_count_of_zero_is_asynchronous_unless_strict(tmp_path, strict, sync):
+@pytest.mark.parametrize(
+    ("mode", "strict", "sync", "is_reported"),
+    [
+        ("true", "false", "on", False),
+        ("quorum", "true", "quorum", False),
+        ("quorum", "false", "quorum", True),
+    ],
+)
+def test_a_synchronous_node_count_of_zero_harms_only_quorum_commit(tmp_path, mode, strict, sync, is_reported):
     settings = f"synchronous_mode_strict: {strict}\n    synchronous_node_count: 0"
-    paths = write(tmp_path, ("db*.yml", "synchronous_mode_strict: true", settings))
+    paths = write(
+        tmp_path,
+        ("db*.yml", "synchronous_mode: true", f"synchronous_mode: {mode}"),
+        ("db*.yml", "synchronous_mode_strict: true", settings),
+    )
     assert describe(paths)["sync"] == sync
-    assert bool(found(paths, "patroni-sync-count-zero")) is (sync == "off")
+    assert bool(found(paths, "patroni-sync-count-zero")) is is_reported

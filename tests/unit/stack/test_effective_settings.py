@@ -206,15 +206,3 @@ def test_checksums_follow_the_option_of_initdb(option, is_on):
         document["bootstrap"]["initdb"] = [option]
         file.write_text(yaml.safe_dump(document))
     assert effective_spec(read()).checksums is is_on
-
-
-@pytest.mark.parametrize("sync", ["on", "strict"])
-def test_the_remedy_for_lost_writes_raises_a_synchronous_node_count_of_zero(sync):
-    cluster("patroni")
-    edit("prod/db*.yml", "synchronous_mode_strict: true", "synchronous_node_count: 0")
-    spec = read()
-    assert effective_spec(spec).sync == "off"
-    remedy = next(one for one in remedies(spec, FindingKind.LOST_WRITES) if one.get("sync") == sync)
-    assert "-s synchronous_node_count=1" in str(changes_of(spec, remedy))
-    applied(spec, remedy)
-    assert read().sync == sync

@@ -61,12 +61,6 @@ def test_every_remedy_gives_another_legal_cluster_and_states_its_cost(preset: st
             {"sync": "on", "patroni.synchronous_mode": True},
         ),
         (
-            ("patroni", "sync=on", "patroni.synchronous_node_count=0"),
-            "primary-partition",
-            LOST,
-            {"sync": "on", "patroni.synchronous_node_count": 1},
-        ),
-        (
             ("patroni", "patroni.postgresql.parameters.synchronous_commit=local"),
             "primary-partition",
             LOST,

@@ -131,8 +131,6 @@ def sync_of(stack: Stack, patroni: str | None = None) -> Literal["off", "on", "s
     cluster = Deployment(stack).patroni
     first_version = next((member.version for member in cluster.members.values()), "")
     dynamic = cluster.dynamic_in(patroni or first_version)
-    if dynamic.is_synchronous and not dynamic.waits_for_standby:
-        return "off"
     if dynamic.is_quorum:
         return "quorum"
     if dynamic.is_synchronous:

@@ -27,7 +27,6 @@ from outlast.plugins.patroni.editing.files import (
     node_tags,
     placed,
 )
-from outlast.plugins.patroni.section import PATRONI
 from outlast.plugins.patroni.settings import timing
 from outlast.plugins.postgres._deployed.cluster import DeployedCluster
 from outlast.plugins.postgres._deployed.editor import DeployedEditor
@@ -118,9 +117,9 @@ class DeployedPatroni(DeployedCluster):
     def sync_keys(self, host: str) -> dict[str, Any]:
         """Return the cluster file keys that describe Patroni's synchronous mode."""
         dynamic = self._dynamics[host]
-        if not dynamic.waits_for_standby:
+        if not dynamic.is_synchronous:
             return {"sync": "off"}
-        count = min(dynamic.synchronous_node_count, _SYNC_STANDBYS_MAX)
+        count = max(1, min(dynamic.synchronous_node_count, _SYNC_STANDBYS_MAX))
         if dynamic.is_quorum:
             return {"sync": "quorum", "sync_strict": dynamic.is_strict, "sync_standbys": count}
         return {"sync": "strict" if dynamic.is_strict else "on", "sync_standbys": count}
@@ -163,7 +162,7 @@ class _NodeFilesEditor(DeployedEditor, PatroniEditor):
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Return the rollout steps, including the extra timeouts that ``_with_timing`` adds to the diff."""
-        return super().follow_up(sources, _for_rollout(self._patroni, change))
+        return super().follow_up(sources, _with_timing(self._patroni, change))
 
 
 class _LiveSettingsEditor(DeployedEditor, ShowConfigEditor):
@@ -179,18 +178,7 @@ class _LiveSettingsEditor(DeployedEditor, ShowConfigEditor):
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Return the rollout steps, including the extra timeouts that ``_with_timing`` adds to the diff."""
-        return super().follow_up(sources, _for_rollout(self._patroni, change))
-
-
-def _for_rollout(patroni: PatroniDeployment, change: SettingsChange) -> SettingsChange:
-    """Return the change that the rollout steps must make.
-
-    ``sync_standbys`` cannot be 0, so a ``synchronous_node_count`` of 0 is stated explicitly. The steps then raise it.
-    """
-    if not patroni.dynamic.synchronous_node_count:
-        section = {**PATRONI.of(change.before), "synchronous_node_count": 0}
-        change = replace(change, before=PATRONI.replace(change.before, section))
-    return _with_timing(patroni, change)
+        return super().follow_up(sources, _with_timing(self._patroni, change))
 
 
 def _with_timing(patroni: PatroniDeployment, change: SettingsChange) -> SettingsChange:

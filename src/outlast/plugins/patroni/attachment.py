@@ -462,7 +462,7 @@ def _sync_policy(config: http.Answer) -> SyncPolicy:
     if mode == "quorum":
         return SyncPolicy("quorum", standbys, is_strict)
     if mode in _TRUE:
-        return SyncPolicy("strict" if is_strict else "on", standbys, is_strict)
+        return SyncPolicy("strict" if is_strict else "on", max(standbys, 1), is_strict)
     return SyncPolicy("off", 0, False)
 
 

@@ -50,14 +50,11 @@ def replication_mode(spec: ClusterSpec) -> ReplicationMode:
     dynamic = dynamic_settings(spec)
     mode = str(dynamic["synchronous_mode"]).lower()
     standbys = [node for node in sites(spec)[0].nodes if node.role != "primary"]
-    is_strict = bool(parse_bool(dynamic["synchronous_mode_strict"]))
-    count = int(str(dynamic.get("synchronous_node_count", 1)))
-    is_enabled = mode == "quorum" or bool(parse_bool(mode))
     return ReplicationMode(
-        is_synchronous=is_enabled and (count > 0 or is_strict),
+        is_synchronous=mode == "quorum" or bool(parse_bool(mode)),
         is_quorum=mode == "quorum",
-        is_strict=is_strict,
-        count=max(count, 1),
+        is_strict=bool(parse_bool(dynamic["synchronous_mode_strict"])),
+        count=int(str(dynamic.get("synchronous_node_count", 1))),
         fewest=1,
         standbys=sum(not settings.member_tags(node).get("nosync") for node in standbys),
         parameters=server_parameters(settings.as_run_on(spec, spec.primary())),

@@ -252,11 +252,8 @@ class PatroniRemedies(RemedyCatalog):
 
     def sync_on(self) -> Remedy:
         """Return the remedy that enables synchronous_mode, without turning strict mode on."""
-        change = {"sync": "on", **self._restated("synchronous_mode", True)}
-        if int(str(dynamic_settings(self.spec).get("synchronous_node_count", 1))) < 1:
-            change |= self._restated("synchronous_node_count", 1)
         return Remedy(
-            change,
+            {"sync": "on", **self._restated("synchronous_mode", True)},
             "Each commit waits for a round trip to a standby. If that standby fails, writes pause for up to "
             "ttl plus loop_wait. While there is no synchronous standby, commits are unprotected and Patroni does not "
             "fail over.",

@@ -180,6 +180,8 @@ def refused_settings(spec: ClusterSpec) -> str:
     for name in _FORMER_TIMEOUTS:
         if parse_int(PATRONI.of(spec).get(name, 0)) is None:
             return f"patroni.{name} must be an integer (seconds)"
+    if parse_int(PATRONI.of(spec).get("synchronous_node_count", 1)) == 0:
+        return "patroni.synchronous_node_count must be at least 1; for asynchronous replication, set sync=off"
     with kept_umask():  # the import below is lazy, because it takes 0.15 s
         from patroni.validator import schema
 

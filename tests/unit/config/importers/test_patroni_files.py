@@ -98,6 +98,7 @@ def test_an_ordinary_file_gets_patroni_s_defaults_without_a_warning(tmp_path: Pa
         (node("pause: true"), "off", "paused"),
         (node(more="citus: {group: 0, database: a}"), "quorum", "Citus"),
         (node("synchronous_node_count: 0", more="citus: {group: 0, database: a}"), "off", "Citus"),
+        (node("synchronous_mode: quorum, synchronous_node_count: 0"), "off", "cannot form a quorum"),
         (node(more="consul: {host: 'c:8500'}"), "off", "etcd instead of consul"),
         (node(more="tags: {noloadbalance: 'false'}"), "off", "quoted string"),
     ],
@@ -190,3 +191,8 @@ def test_a_quoted_tag_is_true_as_in_patroni(tmp_path: Path, tag: str, value: str
     is_set = bool(yaml.safe_load(tagged)["tags"][tag])
     assert bool(found.spec.nodes[1].tags.get(tag)) is is_set
     assert ("quoted string" in warnings(found)) is is_set
+
+
+def test_synchronous_mode_with_a_count_of_zero_has_one_synchronous_standby(tmp_path: Path) -> None:
+    spec = read(tmp_path, node("synchronous_mode: true, synchronous_node_count: 0")).spec
+    assert (spec.sync, spec.sync_standbys) == ("on", 1)

@@ -186,13 +186,13 @@ class PatroniDynamicConfig:
 
     @property
     def synchronous_node_count(self) -> int:
-        """The number of standbys that should confirm a commit."""
-        return max(self._integer("synchronous_node_count", 1), int(self.is_strict))
+        """The number of standbys that should confirm a commit.
 
-    @property
-    def waits_for_standby(self) -> bool:
-        """Whether synchronous mode is on and asks for at least one standby."""
-        return self.is_synchronous and self.synchronous_node_count > 0
+        It can be 0 only with quorum commit. Otherwise Patroni picks the first standby before it looks at the count
+        (``SyncHandler.current_state``). Strict mode also raises 0 to 1.
+        """
+        minimum = 0 if self.is_quorum and not self.is_strict else 1
+        return max(self._integer("synchronous_node_count", 1), minimum)
 
     @property
     def maximum_lag_on_failover_bytes(self) -> int:

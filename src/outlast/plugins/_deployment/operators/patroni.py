@@ -48,7 +48,7 @@ class PatroniOperatedCluster(OperatedCluster):
             return SynchronousCommits(mode, 0, insists=False, insists_at=mode)
         strict = self.dynamic("synchronous_mode_strict")
         count = self.dynamic("synchronous_node_count")
-        if parse_int(count.value) == 0 and not parse_bool(strict.value):
+        if mode.word == "quorum" and parse_int(count.value) == 0 and not parse_bool(strict.value):
             return SynchronousCommits(count, 0, insists=False, insists_at=strict)
         return SynchronousCommits(strict or mode, 1, bool(parse_bool(strict.value)), strict)
 

@@ -149,7 +149,7 @@ def check_strict(deployment: Deployment) -> Iterator[Problem]:
     """
     words = {"first": ""} if _has_spare_standby(deployment) else {}
     for dynamic in deployment.patroni.reviewed_dynamics:
-        if dynamic.waits_for_standby and not dynamic.is_strict:
+        if dynamic.is_synchronous and not dynamic.is_strict:
             yield Problem(dynamic.settings["synchronous_mode_strict"], words)
 
 
@@ -237,25 +237,26 @@ def check_sync_count(deployment: Deployment) -> Iterator[Problem]:
 
 @ReviewRule(
     name="patroni-sync-count-zero",
-    title="Synchronous mode waits for no standby",
+    title="Quorum commit has a synchronous_node_count of 0",
     severity="error",
-    summary="synchronous_node_count is {value}, so commits wait for no standby",
-    consequence="Replication is asynchronous, so losing the primary can lose committed writes.",
+    summary="synchronous_node_count is {value}, so Patroni cannot form a quorum",
+    consequence="Commits wait for no standby, and Patroni may promote no standby when the primary is lost.",
     correction="Set it to 1.",
     cost=_SYNCHRONOUS_COST,
-    source="Patroni's global_config.py, synchronous_node_count",
+    source="Patroni's quorum.py, QuorumStateResolver.quorum_update",
     example=RuleExample(
         cluster="patroni",
         files="db*.yml",
         bad="    synchronous_node_count: 0",
         good="    synchronous_node_count: 1",
         replaces="    synchronous_mode_strict: true",
+        given=(("db*.yml", "synchronous_mode: true", "synchronous_mode: quorum"),),
     ),
 )
 def check_zero_sync_count(deployment: Deployment) -> Iterator[Problem]:
-    """Report synchronous mode with a ``synchronous_node_count`` below 1, unless strict mode raises it to 1."""
+    """Report quorum commit with a ``synchronous_node_count`` below 1, unless strict mode raises it to 1."""
     for dynamic in deployment.patroni.reviewed_dynamics:
-        if dynamic.is_synchronous and not dynamic.waits_for_standby:
+        if dynamic.is_quorum and not dynamic.synchronous_node_count:
             count = dynamic.settings["synchronous_node_count"]
             yield Problem(count, fix=count.set_to(1))
 

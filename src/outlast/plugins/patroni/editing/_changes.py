@@ -15,7 +15,6 @@ from outlast.config.document import dotted
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Source
 from outlast.plugins.patroni.editing._restarts import restart_postgresql
-from outlast.plugins.patroni.section import PATRONI
 from outlast.plugins.patroni.settings import DYNAMIC_KEYS
 from outlast.plugins.patroni.umask import kept_umask
 from outlast.plugins.postgres.editing._parameters import flush_steps
@@ -88,9 +87,9 @@ def edit_config(change: SettingsChange, settings: Mapping[Path, JsonValue]) -> l
     words, before = [], change.before
     # Do not send a synchronous setting that stays at its default. The running cluster may be stricter than
     # its bootstrap.dcs, and sending the default would weaken it.
-    present: dict[Path, object] = {
+    present: dict[Path, JsonValue] = {
         ("synchronous_mode_strict",): before.sync == "strict" or bool(before.sync_strict),
-        ("synchronous_node_count",): PATRONI.of(before).get("synchronous_node_count", before.sync_standbys),
+        ("synchronous_node_count",): before.sync_standbys,
     }
     for path, value in settings.items():
         if path in present and value == present[path] == _SYNC_DEFAULTS[path]:

@@ -147,15 +147,16 @@ def _sync(walk: Walk, *path: str) -> None:
             retract_sync(draft, "Patroni overrides this parameter when synchronous_mode is on")
         count = parse_int(stated.get("synchronous_node_count"))
         strict = bool(parse_bool(stated.get("synchronous_mode_strict")))
-        if count is not None and count < 1 and not strict:
+        if is_quorum and count is not None and count < 1 and not strict:
             draft.warn(
                 at,
-                "synchronous_node_count is 0, so commits do not wait for a standby and the lab uses sync=off",
+                "synchronous_node_count is 0, so Patroni cannot form a quorum and may not fail over; the lab uses "
+                "sync=off",
                 about_sync=True,
             )
             take_sync(draft, at, "off")
         else:
-            take_sync(draft, at, "quorum" if is_quorum else "on", count=count or 1, strict=strict)
+            take_sync(draft, at, "quorum" if is_quorum else "on", count=max(count or 1, 1), strict=strict)
     elif mode is not None and not is_template(mode) and not hand_set_sync(draft):
         take_sync(draft, at, "off")
     for key in _SYNC[1:]:
