@@ -188,11 +188,10 @@ class PatroniDynamicConfig:
     def synchronous_node_count(self) -> int:
         """The number of standbys that should confirm a commit.
 
-        It can be 0 only with quorum commit. Otherwise Patroni picks the first standby before it looks at the count
-        (``SyncHandler.current_state``). Strict mode also raises 0 to 1.
+        Without quorum commit, 0 acts as 1, because Patroni picks the first standby before it looks at the count
+        (``SyncHandler.current_state``).
         """
-        minimum = 0 if self.is_quorum and not self.is_strict else 1
-        return max(self._integer("synchronous_node_count", 1), minimum)
+        return max(self._integer("synchronous_node_count", 1), int(self.is_strict))
 
     @property
     def maximum_lag_on_failover_bytes(self) -> int:
