@@ -97,7 +97,11 @@ def test_an_ordinary_file_gets_patroni_s_defaults_without_a_warning(tmp_path: Pa
         (node("standby_cluster: {host: far}"), "off", "standby cluster"),
         (node("pause: true"), "off", "paused"),
         (node(more="citus: {group: 0, database: a}"), "quorum", "Citus"),
-        (node("synchronous_node_count: 0", more="citus: {group: 0, database: a}"), "off", "Citus"),
+        (
+            node("synchronous_node_count: 0", more="citus: {group: 0, database: a}"),
+            "off",
+            "cannot form a quorum",
+        ),
         (node("synchronous_mode: quorum, synchronous_node_count: 0"), "off", "cannot form a quorum"),
         (node(more="consul: {host: 'c:8500'}"), "off", "etcd instead of consul"),
         (node(more="tags: {noloadbalance: 'false'}"), "off", "quoted string"),

@@ -14,6 +14,7 @@ from pydantic import JsonValue
 from outlast.config.importers.base import At, shown
 from outlast.plugins._deployment.model.patroni_dynamic import DEFAULT_TIMING, effective_timing
 from outlast.plugins.etcd.section import ELECTION, OPTIONS
+from outlast.plugins.patroni.importers._synchronous import take_synchronous_mode
 from outlast.plugins.patroni.importers.servers import (
     hand_set_sync,
     is_template,
@@ -145,18 +146,7 @@ def _sync(walk: Walk, *path: str) -> None:
     if is_on:
         if hand_set_sync(draft):
             retract_sync(draft, "Patroni overrides this parameter when synchronous_mode is on")
-        count = parse_int(stated.get("synchronous_node_count"))
-        strict = bool(parse_bool(stated.get("synchronous_mode_strict")))
-        if is_quorum and count is not None and count < 1 and not strict:
-            draft.warn(
-                at,
-                "synchronous_node_count is 0, so Patroni cannot form a quorum and may not fail over; the lab uses "
-                "sync=off",
-                about_sync=True,
-            )
-            take_sync(draft, at, "off")
-        else:
-            take_sync(draft, at, "quorum" if is_quorum else "on", count=max(count or 1, 1), strict=strict)
+        take_synchronous_mode(draft, at, "quorum" if is_quorum else "on", stated)
     elif mode is not None and not is_template(mode) and not hand_set_sync(draft):
         take_sync(draft, at, "off")
     for key in _SYNC[1:]:

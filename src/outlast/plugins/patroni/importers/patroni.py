@@ -17,6 +17,7 @@ from outlast.config.importers.base import Action, At, Source, shown
 from outlast.plugins._deployment.formats.patroni import parse_watchdog_mode
 from outlast.plugins.patroni.importers._duplicate_keys import last_key_wins
 from outlast.plugins.patroni.importers._quoted_tags import warn_of_quoted_tag, with_quoted_tags
+from outlast.plugins.patroni.importers._synchronous import take_synchronous_mode
 from outlast.plugins.patroni.importers._wiring import check_wiring
 from outlast.plugins.patroni.importers.dynamic import KEYS, defaults
 from outlast.plugins.patroni.importers.dynamic import dynamic as dynamic
@@ -35,7 +36,6 @@ from outlast.plugins.postgres.importers.postgres import (
     take_version,
     why_no_user,
 )
-from outlast.plugins.postgres.importers.synchronous import take_sync
 from outlast.plugins.postgres.importers.walk import Walk, switch
 from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
 
@@ -220,12 +220,7 @@ def _citus(walk: Walk) -> None:
     draft.warn(at, "the lab runs only one group of this Citus cluster, as plain PostgreSQL")
     settings = walk.mapping("bootstrap", "dcs")
     if "synchronous_mode" not in settings and live_config(draft) is None:
-        count = parse_int(settings.get("synchronous_node_count"))
-        strict = parse_bool(settings.get("synchronous_mode_strict"))
-        if count is not None and count < 1 and not strict:
-            take_sync(draft, at, "off")
-        else:
-            take_sync(draft, at, "quorum", count=count or 1, strict=strict)
+        take_synchronous_mode(draft, at, "quorum", settings)
         draft.assume(Fact.SYNC, "Patroni's default with Citus", at)
 
 
