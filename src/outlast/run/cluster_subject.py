@@ -33,6 +33,7 @@ from outlast.run.permanent_faults import PermanentFaults
 from outlast.run.prepare import PreparedDrill
 from outlast.run.request import RunRequest
 from outlast.systems._kept_probes import keeping_probes
+from outlast.systems._supervisor import supervise_lab_tasks
 from outlast.systems.base import Cluster
 from outlast.systems.remote import CollectsLogs, require_sound_route
 from outlast.systems.safety import ConfinesLoad, GuardsFaults, within_limits
@@ -112,6 +113,7 @@ class ClusterSubject(Subject):
     @contextlib.asynccontextmanager
     async def watched(self) -> AsyncIterator[None]:
         """Wait until the cluster is healthy, then observe it until the block ends."""
+        supervise_lab_tasks(self.cluster.lab.folder)
         self.request.say("waiting for a healthy cluster")
         async with self.watch.running():
             settle_s = self.prepared.drill.settle_s

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 from outlast.history.operator_actions import OperatorAction
-from outlast.systems._supervisor import supervised_task
+from outlast.systems._supervisor import lab_task
 from outlast.systems.base import Cluster, OperatedByHand
 from outlast.systems.operator_log import recorded
 from outlast.systems.service import SERVICES
@@ -42,9 +41,5 @@ async def operator(cluster: Cluster, say: Callable[[str], None]) -> AsyncIterato
     if not isinstance(cluster, OperatedByHand):
         yield
         return
-    watch = supervised_task("simulated operator", cluster.operate(say))
-    try:
+    async with lab_task("simulated operator", cluster.operate(say), cluster.lab.folder):
         yield
-    finally:
-        watch.cancel()
-        await asyncio.gather(watch, return_exceptions=True)

@@ -2,7 +2,8 @@
 
 A run has three kinds of part:
 
-- A task in this process, such as an observer, is started with ``supervised_task``.
+- A task in this process, such as an observer, is started with ``supervised_task``. One that may have started
+  before the run, such as the simulated operator, is started with ``lab_task``.
 - A worker process is watched with ``watch_process``.
 - A loop inside a worker process, such as the connection probe, has a heartbeat (``history/_heartbeat.py``).
 
@@ -62,6 +63,7 @@ class _TaskProgress:
 
 _SUPERVISOR: Final[ContextVar[RunSupervisor | None]] = ContextVar("supervisor", default=None)
 _PROGRESS: Final[ContextVar[_TaskProgress | None]] = ContextVar("progress", default=None)
+_LAB_TASKS: Final[dict[asyncio.Task[None], Path]] = {}
 
 
 class RunSupervisor:
@@ -208,6 +210,38 @@ def supervised_task(
     else:
         task.add_done_callback(_log_crash)
     return task
+
+
+@contextlib.asynccontextmanager
+async def lab_task(name: str, work: Coroutine[Any, Any, None], lab_folder: Path) -> AsyncIterator[None]:
+    """Run a task until the block ends. Its crash makes the current run and each later run on that lab invalid."""
+    task = supervised_task(name, work)
+    _LAB_TASKS[task] = lab_folder
+    try:
+        yield
+    finally:
+        del _LAB_TASKS[task]
+        task.cancel()
+        await asyncio.wait([task])
+
+
+def supervise_lab_tasks(lab_folder: Path) -> None:
+    """Make the current run depend on the tasks that ``lab_task`` has started for its lab."""
+    if supervisor := _SUPERVISOR.get():
+        for task in _tasks_of(lab_folder):
+            supervisor.add_task(task, None)
+
+
+def require_lab_tasks(lab_folder: Path) -> None:
+    """Raise OwnFailureError if one of a lab's tasks has crashed. This is for tests that have no supervisor."""
+    for task in _tasks_of(lab_folder):
+        if task.done() and (error := _unexpected_error(task)):
+            raise OwnFailureError(f"Outlast's {task.get_name()} {_crash_event(error)}")
+
+
+def _tasks_of(lab_folder: Path) -> list[asyncio.Task[None]]:
+    # The Python API runs each cluster in its own thread, so iterate over a copy.
+    return [task for task, folder in _LAB_TASKS.copy().items() if folder == lab_folder]
 
 
 def report_failure(name: str, event: str) -> None:

@@ -65,6 +65,7 @@ from outlast.run.overload_monitor import OwnWatch
 from outlast.run.preflight import preflight
 from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
+from outlast.systems._supervisor import require_lab_tasks
 from outlast.systems.registry import is_external
 from outlast.systems.safety import ConfinesLoad
 from outlast.systems.service import SERVICES, with_kinds
@@ -379,7 +380,10 @@ async def _check(
         begun, watch = now_ns(), OwnWatch()  # the lab's start-up time does not count for the check
         request.say(f"{check.name}: {check.title}")
         async with watch.running(), operator(cluster, request.say):
-            findings = list(await check.run(Stage(subject(suite, cluster), request.seed, request.say)))
+            try:
+                findings = list(await check.run(Stage(subject(suite, cluster), request.seed, request.say)))
+            finally:
+                require_lab_tasks(cluster.lab.folder)
     except Exception as error:  # noqa: BLE001 - whatever a member does, the others' verdicts stand
         if isinstance(error, UnavailableError) and error.is_skippable:
             return skipped_report(check.name, check.title, error)

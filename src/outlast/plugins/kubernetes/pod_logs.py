@@ -65,7 +65,7 @@ class PodLogs:
                 if run.id not in self._tasks and not self._denied:
                     is_old = is_first and run.is_previous
                     work = asyncio.sleep(0) if is_old else self._follow(node, run, file)
-                    self._tasks[run.id] = asyncio.create_task(work)
+                    self._tasks[run.id] = asyncio.create_task(work, name=node)
 
     def notes(self) -> list[str]:
         """Return what is missing from the logs, and why."""
@@ -74,6 +74,11 @@ class PodLogs:
                 f"pod logs were not collected, because you do not have permission to get pods/log: {self._denied}"
             ]
         notes = [f"the log of {node} may be incomplete: {why}" for node, why in self._problems.items()]
+        notes += [
+            f"the log of {task.get_name()} is incomplete: Outlast's reader crashed ({type(task.exception()).__name__})"
+            for task in self._tasks.values()
+            if task.done() and not task.cancelled() and task.exception()
+        ]
         dropped = {node: file.dropped for node, file in self.files.items() if file.dropped}
         return notes + [
             f"the log of {node} was written too fast to keep in full (lines dropped: {count:,})"

@@ -25,6 +25,7 @@ from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.pod_logs import PodLogs
 from outlast.plugins.kubernetes.spec import KubernetesSection, KubernetesSpec
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
+from outlast.systems._supervisor import lab_task
 from outlast.systems.remote import CollectedLogs
 from outlast.timeout_scaling import scaled
 from outlast.units import NS_PER_S
@@ -96,14 +97,12 @@ class RunWatch:
         secrets = (password, os.environ.get("PGPASSWORD", ""))
         watch = cls(cluster, await _clock_ahead_ns(cluster), secrets)
         watch._update(await cluster.pods())
-        task = asyncio.create_task(watch._follow())
         try:
             WATCHES[cluster.lab.folder] = watch
-            yield
+            async with lab_task("tracker of pods", watch._follow(), cluster.lab.folder):
+                yield
         finally:
             del WATCHES[cluster.lab.folder]
-            task.cancel()
-            await asyncio.wait([task])
             await watch._logs.close()
 
     def log_files(self, node: str) -> Mapping[str, Path]:
