@@ -8,12 +8,16 @@ import sys
 
 import pytest
 from program import command, outlast
-from waiting import until_async
+from waiting import until, until_async
 
+from outlast import cluster as new_cluster
 from outlast.clusters import lifecycle
 from outlast.clusters.observation import Observer
 from outlast.config import load_cluster, stored_drill
 from outlast.history.store import load_run
+from outlast.plugins.postgres.builds.chosen import postgres_of
+from outlast.plugins.postgres.servers.server import PostgresServer
+from outlast.plugins.streaming.operator import Operator
 from outlast.run.conclude import judge_again
 from outlast.workloads.config import CLIENT_HOST
 
@@ -111,6 +115,27 @@ async def test_the_workers_of_other_workloads_are_supervised(run, system, settin
     async with lifecycle.temporary(load_cluster(system, settings), "other", print, keep=False) as up:
         result = await disturbed(run, up.cluster, workload, signalling(up.cluster, worker, signal.SIGKILL))
     assert_invalid(result, f"{name} was ended by signal 9")
+
+
+async def test_the_server_of_a_cdc_subscriber_is_supervised(run):
+    spec = load_cluster("streaming", ["nodes=1", "sync=off", "postgresql.parameters.wal_level=logical"])
+    async with lifecycle.temporary(spec, "other", print, keep=False) as up:
+        host = up.cluster.lab.hosts[CLIENT_HOST]
+
+        async def stop_the_server():
+            await PostgresServer(host, postgres_of(spec)).stop(30, "immediate")
+
+        workload = "{cdc: {clients: 2, rate: 20/s, subscriber: true}}"
+        result = await disturbed(run, up.cluster, workload, stop_the_server)
+    assert_invalid(result, "CDC ")
+
+
+def test_a_recording_is_invalid_if_the_operator_that_started_before_it_crashes(monkeypatch):
+    with new_cluster("streaming", nodes=2) as streaming, streaming.history(rate="20/s") as load:
+        monkeypatch.setattr(Operator, "_look", lambda _self: 1 / 0)
+        until(lambda: (load.folder / "logs/outlast-supervisor.log").exists(), "the run to stop", 60)
+    assert load.result.verdict == "invalid"
+    assert "Outlast's simulated operator crashed" in str(load.result.complaints())
 
 
 async def test_a_write_that_was_lost_before_a_worker_ended_still_fails_the_run(run, cluster):

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import json
+import subprocess
 import threading
 from collections.abc import Iterator
 
+import psutil
 import pytest
-from program import outlast, outlast_in_process
+from program import command, outlast, outlast_in_process
 from verdicts import assert_sound
 from waiting import until
 
@@ -46,6 +49,21 @@ def test_messages_through_the_kafka_protocol_are_recorded_read_back_and_judged(c
     assert run["acked"] > 3 * MESSAGES, "most of them went to the leader after the one that was killed"
     again = outlast("check", run["store"], "--json")
     assert (again.code, again.json["verdict"]) == (done.code, run["verdict"]), again.err
+
+
+def test_a_load_whose_worker_is_killed_is_invalid(cluster: LocalCluster) -> None:
+    leader = cluster.leader()
+    before = leader.status()["commit_index"]
+    argv = command(
+        "load", "log", "--bootstrap", cluster.bootstrap, "--duration", "5m", "--rate", "50/s", "--json"
+    )
+    with subprocess.Popen(argv, stdout=subprocess.PIPE) as load:
+        until(lambda: leader.status()["commit_index"] > before + MESSAGES, "the load to be under way")
+        (worker,) = psutil.Process(load.pid).children()
+        worker.kill()
+        report = json.load(load.stdout)
+    assert (load.returncode, report["verdict"]) == (2, "invalid")
+    assert "was ended by signal 9" in str(report["checks"])
 
 
 def test_registers_behind_an_address_are_judged_as_linearizable(cluster: LocalCluster) -> None:

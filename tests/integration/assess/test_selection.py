@@ -106,6 +106,18 @@ async def test_the_report_offers_to_accept_only_the_downtime(assess):
     assert "add --accept partition:downtime" in summary(await assess(slow_partition()))
 
 
+async def test_accepted_downtime_does_not_excuse_a_cluster_that_ends_without_a_primary(assess):
+    def script(drill, _spec):
+        if drill.name != "partition":
+            return Happening()
+        end = report_of(drill, Happening(outage_s=500))
+        end.document.update(transitions=[], replicas_equal=None)
+        return end
+
+    result = await assess(ScriptedLabs(script), _selection=ONLY_DOWNTIME)
+    assert result.verdict == "fail"
+
+
 async def test_accepted_downtime_is_shown_and_passes(assess):
     result = await assess(slow_partition(), _selection=ONLY_DOWNTIME)
     assert (result.verdict, result.recommendation) == ("pass", None)

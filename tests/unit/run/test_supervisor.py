@@ -170,3 +170,19 @@ async def test_a_worker_that_crashes_while_it_stops_is_noticed(supervisor, tmp_p
         await worker.ask_to_stop()
         await worker.wait_or_kill(60)
     assert supervisor.failure == failure
+
+
+async def test_a_task_that_crashed_before_a_run_counts_only_for_its_own_lab(supervisor, tmp_path):
+    async def operate():
+        crash()
+
+    async with _supervisor.lab_task("operator", operate(), tmp_path), supervisor.running():
+        await asyncio.sleep(0)
+        _supervisor.require_lab_tasks(tmp_path / "other")
+        with pytest.raises(OwnFailureError, match="operator crashed"):
+            _supervisor.require_lab_tasks(tmp_path)
+        assert supervisor.failure == ""
+
+        _supervisor.supervise_lab_tasks(tmp_path)
+        with pytest.raises(OwnFailureError, match="operator crashed"):
+            await supervisor.guard(forever())
