@@ -62,8 +62,8 @@ from outlast.files import exclusive_lock as exclusive_lock
 from outlast.history.assessment import FindingKind as FindingKind
 from outlast.history.assessment import TimelineEvent as TimelineEvent
 from outlast.history.assessment import UntestedItem as UntestedItem
+from outlast.history.documents import JSON as JSON
 from outlast.history.formats.definition import FormatDefinition as FormatDefinition
-from outlast.history.history import JSON as JSON
 from outlast.history.history import Ending as Ending
 from outlast.history.history import FinalRead as FinalRead
 from outlast.history.history import History as History

@@ -37,7 +37,7 @@ from outlast.faults.base import Fault, with_defaults
 from outlast.faults.fast_forward import unsupported_reason
 from outlast.faults.registry import fault as fault_named
 from outlast.faults.target_validation import check_injection
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.hosts import certificates
 from outlast.plugins.postgres.servers.views import Connection
 from outlast.report.fault_report import ending_note

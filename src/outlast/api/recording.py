@@ -18,7 +18,7 @@ from outlast.checkers.base import Verdict
 from outlast.config import DrillSpec
 from outlast.errors import ClusterError, ConfigError
 from outlast.history._programs import OUTPUT_FILE
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.hosts.state import new_run_folder
 from outlast.report.findings import CheckResult
 from outlast.run.conclude import RunResult

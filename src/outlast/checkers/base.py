@@ -11,7 +11,8 @@ from typing import Protocol
 
 from outlast.checkers._terms import Obstacle
 from outlast.checkers.causes.cause import Cause
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.units import NS_PER_S
 
 

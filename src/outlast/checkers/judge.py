@@ -15,8 +15,9 @@ from outlast.checkers.models import MODEL_DEFINITIONS, STRICT, model_for, model_
 from outlast.checkers.transactions.consistency import LEVELS
 from outlast.clock import deadline_ns, seconds_until
 from outlast.errors import ConfigError, HistoryError
+from outlast.history.documents import JSON
 from outlast.history.dropped import dropped_from
-from outlast.history.history import JSON, History
+from outlast.history.history import History
 from outlast.history.op import Outcome
 
 DEFAULT_TIMEOUT_S: Final = 600.0

@@ -21,7 +21,7 @@ from outlast.checkers.logs.total_queue import TotalQueue
 from outlast.checkers.transactions.bank import Bank
 from outlast.checkers.transactions.check import ListAppend, RwRegister
 from outlast.checkers.transactions.long_fork import LongFork
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.history.op import Ops
 from outlast.history.values import freeze
 from outlast.registry import Registry

@@ -18,11 +18,12 @@ from outlast.checkers.models import STRICT, model_names
 from outlast.clock import deadline_ns
 from outlast.errors import ConfigError, HistoryError
 from outlast.former_name import current_format
+from outlast.history.documents import JSON
 from outlast.history.formats import guess_format, read_history, read_history_text
 from outlast.history.formats.definition import FORMAT_DEFINITIONS, format_names
 from outlast.history.formats.guess import guess_of, guess_text_format
 from outlast.history.formats.limits import DEFAULT_MAX_BYTES, ReadingTimeoutError
-from outlast.history.history import JSON, History
+from outlast.history.history import History
 from outlast.history.sketch import sketch
 
 

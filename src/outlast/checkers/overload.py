@@ -21,7 +21,8 @@ from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.definition import Slowed, definition_of
 from outlast.checkers.overload_delay import OUTAGE_DELAY_S_MAX, Overload, is_starved, unexplained
 from outlast.history.access import without_probes
-from outlast.history.history import JSON, FaultRecord, History
+from outlast.history.documents import JSON
+from outlast.history.history import FaultRecord, History
 from outlast.history.lateness import Lateness
 from outlast.history.op import UNSENT, Mask, Ops, Outcome
 from outlast.units import NS_PER_S

@@ -26,7 +26,7 @@ from outlast.errors import ConfigError
 from outlast.report.literal import literal
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 
 def open_closed_streams() -> None:

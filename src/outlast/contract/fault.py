@@ -18,7 +18,7 @@ from outlast.faults import journal
 from outlast.faults.base import Effect, Fault, Injection, with_defaults
 from outlast.faults.registry import fault as find_fault
 from outlast.faults.targets import resolve
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for, wait_until_ready
 

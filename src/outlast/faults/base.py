@@ -25,8 +25,8 @@ from typing import cast
 from outlast.errors import ConfigError
 from outlast.faults.scope import Scope
 from outlast.history._features import FeatureKind
-from outlast.history.documents import Documented
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON, Documented
+from outlast.history.history import Ending
 from outlast.systems.base import Cluster
 from outlast.unavailable import MayBeUnavailable
 from outlast.units import as_number, as_switch, parse_duration_s, parse_size_bytes

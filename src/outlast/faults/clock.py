@@ -17,7 +17,8 @@ from typing import Final
 from outlast.errors import ConfigError, HostError, UnavailableError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.hosts.base import Clock
 from outlast.systems.base import Cluster
 from outlast.systems.probes import TellsTime

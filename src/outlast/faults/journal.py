@@ -21,7 +21,7 @@ from outlast.errors import FaultError, HostError, OutlastError
 from outlast.faults.base import Fault, Injection, Mechanism
 from outlast.faults.registry import fault
 from outlast.files import write_atomic
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.hosts.base import Lab
 from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster

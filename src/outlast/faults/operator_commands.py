@@ -9,7 +9,8 @@ from typing import Final
 from outlast.errors import ClusterError, ConfigError, HostError, StalledError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, of_target
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.systems.base import Cluster, HasPrimary, Restartable, Switchable
 
 

@@ -20,7 +20,7 @@ from outlast.faults.base import Fault, Mechanism
 from outlast.faults.network.net_fault import CLIENT_PREFIX
 from outlast.faults.scope import Scope
 from outlast.faults.targets import aimed_params
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.systems.base import Cluster, HasConsensus, HasMonitor, Role
 from outlast.systems.registry import SYSTEMS, is_external, system
 from outlast.systems.service import SERVICES

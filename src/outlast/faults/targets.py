@@ -12,7 +12,7 @@ from outlast.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
 from outlast.config.target_lists import split_targets
 from outlast.config.zones import LINK, ZONE, zones_of
 from outlast.errors import ClusterError, ConfigError
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.systems._sealed_hosts import HasEntryHost, HasSealedHosts
 from outlast.systems.base import Cluster, HasConsensus, HasMonitor, Role
 

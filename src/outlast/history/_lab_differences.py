@@ -10,7 +10,7 @@ from outlast.history.documents import Documented, document_of
 from outlast.history.wording import plural
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 ACCEPT_OPTION: Final = "--accept-differences"
 ENTIRE_FILE: Final = "this configuration"

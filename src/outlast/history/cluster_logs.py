@@ -6,8 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.history.documents import Documented
-from outlast.history.history import JSON
+from outlast.history.documents import JSON, Documented
 
 CLUSTER_LOGS: Final = "logs"
 """The key under which a run's ``notes`` (its free-form metadata) store the log lines and events."""

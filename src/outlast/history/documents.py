@@ -9,12 +9,11 @@ from enum import Enum
 from functools import cache
 from inspect import get_annotations
 from types import NoneType, SimpleNamespace, UnionType
-from typing import TYPE_CHECKING, Any, Self, TypeVar, Union, get_args, get_origin, get_type_hints
-
-if TYPE_CHECKING:
-    from outlast.history.history import JSON
+from typing import Any, Self, TypeVar, Union, get_args, get_origin, get_type_hints
 
 T = TypeVar("T")
+JSON = str | int | float | bool | None | list["JSON"] | dict[str, "JSON"]
+"""Any JSON value."""
 
 
 class Documented:

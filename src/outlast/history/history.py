@@ -11,6 +11,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
+from outlast.history.documents import JSON
+
 if TYPE_CHECKING:  # some of these import numpy, which most commands do not need
     from outlast.history._connections import ConnectionAttempt
     from outlast.history._features import FeatureRecord
@@ -19,9 +21,6 @@ if TYPE_CHECKING:  # some of these import numpy, which most commands do not need
     from outlast.history.lateness import Lateness
     from outlast.history.op import I64, Ops
     from outlast.history.operator_actions import OperatorAction
-
-JSON = str | int | float | bool | None | list["JSON"] | dict[str, "JSON"]
-"""Any JSON value."""
 
 
 POWER_LOSS: Final = "power_loss"

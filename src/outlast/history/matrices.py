@@ -11,8 +11,8 @@ from typing import Final
 
 from outlast.errors import HistoryError
 from outlast.files import write_atomic
+from outlast.history.documents import JSON
 from outlast.history.envelope import read_envelope
-from outlast.history.history import JSON
 
 FILE: Final = "matrix.json"
 FORMAT: Final = "outlast-matrix"

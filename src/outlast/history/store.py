@@ -30,10 +30,9 @@ from outlast.history._connections import CONNECTIONS_FILE, read_attempts
 from outlast.history._features import FeatureRecord
 from outlast.history._programs import ProgramRecord
 from outlast.history.changes import CHANGES_FILE, event_line, read_changes
-from outlast.history.documents import document_of, value_of
+from outlast.history.documents import JSON, document_of, value_of
 from outlast.history.envelope import RUN_VERSION, read_envelope
 from outlast.history.history import (
-    JSON,
     FaultRecord,
     FinalRead,
     History,

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from typing import Final
 
 from outlast.errors import OutlastError
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.notify.webhook import Sender, receiver
 from outlast.systems.base import Cluster, HasPrimary
 from outlast.systems.service import SERVICES, ReceivesAlerts

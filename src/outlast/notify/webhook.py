@@ -26,7 +26,7 @@ import outlast
 from outlast.clock import deadline_ns, seconds_until, timestamp
 from outlast.errors import ConfigError
 from outlast.former_name import VARIABLES, is_former_command, program_name, variable
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.systems.http import HttpConnection
 
 URL_VARIABLE: Final = "OUTLAST_WEBHOOK_URL"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 
 Number = int | float
 

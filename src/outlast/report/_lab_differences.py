@@ -10,7 +10,7 @@ from outlast.report.lines import Lines
 
 if TYPE_CHECKING:
     from outlast.history.differences import SettingDifference
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 _BRIEF_MAX: Final = 10
 

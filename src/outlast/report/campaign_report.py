@@ -13,9 +13,8 @@ from typing import Final
 
 from outlast.checkers.base import Verdict
 from outlast.history.campaigns import DRILL, CampaignRun, CampaignStore
-from outlast.history.documents import Documented, document_of
+from outlast.history.documents import JSON, Documented, document_of
 from outlast.history.fast_forward import SKIPPED_DETECTION
-from outlast.history.history import JSON
 from outlast.report.postgresql_version import version_lines
 from outlast.report.statistics import Comparison, Quantile, compare_rates, compare_values, quantiles, wilson
 from outlast.report.suite_report import SKIPPED

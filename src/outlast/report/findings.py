@@ -10,8 +10,7 @@ from outlast.checkers._terms import Obstacle
 from outlast.checkers.base import Evidence, Finding, Verdict, omitted_cases
 from outlast.checkers.causes.cause import Cause
 from outlast.checkers.transactions.glossary import meaning
-from outlast.history.documents import Documented, document_of, value_of
-from outlast.history.history import JSON
+from outlast.history.documents import JSON, Documented, document_of, value_of
 
 NOT_JUDGED: Final = "not checked"
 

@@ -9,9 +9,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from outlast.history.documents import Documented, document_of, value_of
+from outlast.history.documents import JSON, Documented, document_of, value_of
 from outlast.history.fast_forward import FAST_FORWARD, SKIPPED_DETECTION
-from outlast.history.history import JSON
 from outlast.report.postgresql_version import version_lines
 from outlast.report.run_report import ModelOutage, Number
 from outlast.report.statistics import median_interval

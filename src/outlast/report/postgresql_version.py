@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 
 RAN: Final = "PostgreSQL"
 UPGRADED_FROM: Final = "PostgreSQL before the upgrade"

@@ -26,9 +26,9 @@ from outlast.history._masks import counted_once
 from outlast.history.access import with_function, writes
 from outlast.history.cluster_logs import ClusterLogs, stored_logs
 from outlast.history.differences import SettingDifference, stored_differences
-from outlast.history.documents import Documented, document_of
+from outlast.history.documents import JSON, Documented, document_of
 from outlast.history.fast_forward import is_fast_forwarded
-from outlast.history.history import JSON, FaultRecord, History
+from outlast.history.history import FaultRecord, History
 from outlast.history.op import Outcome
 from outlast.history.store import RunDocument
 from outlast.history.wording import rounded_seconds

@@ -7,8 +7,7 @@ from dataclasses import dataclass, field
 
 from outlast.checkers.base import Verdict
 from outlast.history._lab_differences import LabDifference
-from outlast.history.documents import document_of
-from outlast.history.history import JSON
+from outlast.history.documents import JSON, document_of
 from outlast.report.findings import CheckResult
 from outlast.report.postgresql_version import PostgresqlVersion, version_lines
 from outlast.report.run_report import Expectation, Number, RunReport

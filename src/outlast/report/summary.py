@@ -16,7 +16,7 @@ from outlast.checkers.base import Verdict, worst
 from outlast.checkers.causes._evidence import StandbyReason
 from outlast.checkers.causes.cause import QuotedLine
 from outlast.history._programs import HEADLINE
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.history.wording import joined, plural, rounded_seconds, seconds_beside
 from outlast.report._figures import UNTIL_PROMOTED, as_number
 from outlast.report._suggestions import Suggestion as Suggestion

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from outlast.checkers.durability.writes import seconds_in
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 
 TRANSITIONS_MAX: Final = 500
 

@@ -20,8 +20,8 @@ import numpy as np
 
 from outlast.checkers.durability.writes import seconds_in
 from outlast.history.access import writes
-from outlast.history.documents import document_of
-from outlast.history.history import JSON, History, NodeObservation
+from outlast.history.documents import JSON, document_of
+from outlast.history.history import History, NodeObservation
 from outlast.history.op import Outcome
 from outlast.units import NS_PER_S
 

@@ -19,7 +19,8 @@ from outlast.clock import now_ns, seconds_between
 from outlast.clusters.versions import postgres_version
 from outlast.config import ClusterSpec, to_document
 from outlast.errors import AbortedError, ClusterError, HistoryError, OutlastError, TooBusyError
-from outlast.history.history import JSON, FaultRecord, History, NodeObservation, Said
+from outlast.history.documents import JSON
+from outlast.history.history import FaultRecord, History, NodeObservation, Said
 from outlast.history.lateness import Lateness
 from outlast.history.op import Ops
 from outlast.history.reading import read_ops, recordings

@@ -24,7 +24,8 @@ from outlast.config.traits import traits_of
 from outlast.errors import ConfigError
 from outlast.history._rule_settings import RULE_SETTINGS
 from outlast.history.cluster_logs import LOG_RULES
-from outlast.history.history import JSON, FaultRecord, History, Said
+from outlast.history.documents import JSON
+from outlast.history.history import FaultRecord, History, Said
 from outlast.history.store import RunDocument
 from outlast.report.findings import CheckResult
 from outlast.run._stored_configuration import known_secrets

@@ -11,7 +11,8 @@ from typing import Final
 from outlast._secrets import redacted_log
 from outlast.clock import now_ns, seconds_between
 from outlast.history.cluster_logs import CLUSTER_LOGS, LOG_RULES, ClusterLogs, RunLogEntry
-from outlast.history.history import JSON, FaultRecord, Said
+from outlast.history.documents import JSON
+from outlast.history.history import FaultRecord, Said
 from outlast.run._stored_configuration import known_secrets
 from outlast.run.log_excerpts import folded_lines
 from outlast.run.node_logs import FOLDER

@@ -36,9 +36,9 @@ from outlast.history._features import STILL_WORKS, FeatureRecord
 from outlast.history._lab_differences import LAB_GAP
 from outlast.history.changes import read_changes
 from outlast.history.differences import DIFFERENCES
+from outlast.history.documents import JSON
 from outlast.history.fast_forward import FAST_FORWARD
 from outlast.history.history import (
-    JSON,
     FaultRecord,
     FinalRead,
     History,

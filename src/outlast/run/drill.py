@@ -13,7 +13,8 @@ from outlast.clock import now_ns, seconds_between
 from outlast.clusters.observation import Observer
 from outlast.faults.base import Fault
 from outlast.faults.registry import fault
-from outlast.history.history import JSON, FaultRecord, History
+from outlast.history.documents import JSON
+from outlast.history.history import FaultRecord, History
 from outlast.history.store import load_run
 from outlast.moved import moved_names
 from outlast.notify.notifier import notifying

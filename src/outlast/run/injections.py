@@ -20,8 +20,9 @@ from outlast.faults import journal
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism
 from outlast.faults.fast_forward import skip_detection
 from outlast.faults.targets import aimed_params, resolve
+from outlast.history.documents import JSON
 from outlast.history.fast_forward import FAST_FORWARD, DetectionSkip
-from outlast.history.history import JSON, POWER_LOSS, Ending, FaultRecord
+from outlast.history.history import POWER_LOSS, Ending, FaultRecord
 from outlast.run.fault_watch import ends, explained, interruption
 from outlast.systems._supervisor import supervised_task
 from outlast.systems.base import Cluster

@@ -11,7 +11,8 @@ from outlast.clock import now_ns, seconds_between
 from outlast.clusters.observation import Observer
 from outlast.config import DrillSpec, stored_drill
 from outlast.errors import ConfigError
-from outlast.history.history import JSON, FaultRecord
+from outlast.history.documents import JSON
+from outlast.history.history import FaultRecord
 from outlast.run.load import Load
 from outlast.systems.base import Cluster
 from outlast.timeout_scaling import scaled

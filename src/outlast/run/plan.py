@@ -12,7 +12,7 @@ from outlast.faults._losses import LOSSES
 from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
 from outlast.faults.targets import check_link_target
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.registry import warn_of_broken_plugins
 
 

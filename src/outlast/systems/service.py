@@ -9,7 +9,7 @@ from typing import Final, Protocol, runtime_checkable
 
 from outlast.clusters.diagnosis import Examination
 from outlast.config.cluster import ClusterSpec, ServiceSpec
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.registry import Registry
 from outlast.systems.base import Cluster, Role
 from outlast.systems.defaults import RenderedSettings

@@ -19,7 +19,7 @@ from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.errors import ClusterError, ConfigError, UnavailableError, UnsuitableError
 from outlast.history._review import ReviewItem
 from outlast.history.assessment import UntestedItem
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.hosts.base import Lab
 from outlast.systems.assessment import FailureMode, ObservedSymptom, Remedy
 from outlast.systems.base import Cluster, Progress

@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator
 from typing import Final
 
 from outlast.clusters import lookup
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.hosts.state import labs_folder, runs_folder
 from outlast.web.jobs import CommandJob, JobList
 from outlast.web.lab_watch import LabWatch

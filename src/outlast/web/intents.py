@@ -20,7 +20,7 @@ from outlast.faults.base import Fault, with_defaults
 from outlast.faults.registry import fault, faults
 from outlast.faults.target_validation import check_injection
 from outlast.faults.targets import check_link_target, resolve
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.run.request import RunRequest
 from outlast.systems.base import Cluster, HasPrimary, Switchable
 from outlast.systems.safety import adapted

@@ -20,7 +20,7 @@ from typing import Final
 from outlast._secrets import redacted_command
 from outlast.clock import wall_ms
 from outlast.errors import ConfigError
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.timeout_scaling import scaled
 
 RUNNING_MAX: Final = 8

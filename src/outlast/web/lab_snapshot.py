@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import asdict, dataclass, field, replace
 from typing import Final
 
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.history.live import Live
 from outlast.plugins.monitoring.exporter.sample import NodeSample
 

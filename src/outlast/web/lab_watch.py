@@ -20,7 +20,7 @@ from outlast.clock import now_ns, seconds_between, wall_ms
 from outlast.clusters import lookup
 from outlast.errors import OutlastError
 from outlast.faults import journal
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.history.live import Live, read_live
 from outlast.hosts.state import labs_folder
 from outlast.net.base import Rule

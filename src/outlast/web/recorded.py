@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import asdict
 from typing import Final
 
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.history.live import Live
 from outlast.history.live_samples import read_samples
 from outlast.hosts.state import run_folders

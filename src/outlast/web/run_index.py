@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from outlast.errors import HistoryError
+from outlast.history.documents import JSON
 from outlast.history.envelope import RUN_VERSION, read_envelope
-from outlast.history.history import JSON
 from outlast.hosts.state import run_folders
 
 SHOWN_MAX: Final = 60

@@ -21,7 +21,7 @@ from outlast.faults.process.process_signal import find
 from outlast.faults.registry import fault
 from outlast.faults.target_validation import check_injection
 from outlast.faults.targets import resolve
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.systems.base import Cluster, HasServers
 from outlast.systems.wait import wait_until_ready
 

@@ -14,7 +14,7 @@ from daemon import need_daemon
 
 from outlast.config import ClusterSpec
 from outlast.faults.base import Effect, Fault, Injection, with_defaults
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.hosts import runtimes
 from outlast.hosts.base import Lab
 from outlast.hosts.residue import find_residue, take_census

@@ -16,7 +16,8 @@ from histories import Row
 from pages import FAULT_S, HEALED_S, LOST_UNTIL_S, partition_history, serious, single_column, stored_run
 
 from outlast.checkers.judge import judge
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.history.op import Outcome
 from outlast.history.store import load_run
 from outlast.report.html import write_matrix_page, write_page

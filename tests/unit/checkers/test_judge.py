@@ -12,8 +12,9 @@ from outlast.checkers.base import worst
 from outlast.checkers.judge import CONSISTENCIES, MODELS, judge
 from outlast.clock import deadline_ns
 from outlast.errors import ConfigError, HistoryError
+from outlast.history.documents import JSON
 from outlast.history.formats.jepsen_edn import read_jepsen_edn
-from outlast.history.history import JSON, History
+from outlast.history.history import History
 from outlast.history.sketch import sketch
 
 

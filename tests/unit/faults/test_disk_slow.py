@@ -15,7 +15,7 @@ from outlast.faults.disk.disk_slow import (
     probe_bytes,
     wanted,
 )
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.hosts.base import DiskPace
 
 

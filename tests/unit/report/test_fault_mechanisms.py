@@ -6,7 +6,8 @@ from dataclasses import replace
 
 from histories import Row, Story, fault
 
-from outlast.history.history import JSON, FaultRecord
+from outlast.history.documents import JSON
+from outlast.history.history import FaultRecord
 from outlast.report.html.narrative import story
 
 

@@ -7,6 +7,7 @@ from sound_clusters import HAPROXY
 
 from outlast.config.importers.base import At, Source
 from outlast.errors import ConfigError
+from outlast.plugins._deployment.formats.errors import NotEditableError
 from outlast.plugins._deployment.formats.haproxy import editor
 from outlast.plugins._deployment.formats.haproxy.conditions import HaproxyEnvironment
 from outlast.plugins._deployment.formats.haproxy.parser import (
@@ -18,7 +19,6 @@ from outlast.plugins._deployment.formats.haproxy.parser import (
 )
 from outlast.plugins._deployment.formats.haproxy.words import seconds_of, split_address, split_words
 from outlast.plugins._deployment.model.haproxy import CheckTiming
-from outlast.plugins.postgres.editing.editor import NotEditableError
 
 FIRST_LINE = At("haproxy.cfg", 1, "")
 

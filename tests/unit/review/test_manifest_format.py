@@ -6,8 +6,8 @@ import pytest
 
 from outlast.config.importers.base import Source
 from outlast.errors import ConfigError
+from outlast.plugins._deployment.formats.errors import NotEditableError
 from outlast.plugins._deployment.formats.manifests import resources_in, with_resource_values
-from outlast.plugins.postgres.editing.editor import NotEditableError
 
 FILE = """\
 # the shop

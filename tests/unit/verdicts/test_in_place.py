@@ -12,13 +12,13 @@ from program import outlast_in_process
 from sound_files import write
 
 from outlast.config import load_cluster
-from outlast.plugins._stack.subject import AssessedCluster
 from outlast.plugins.attached._assess import reading
 from outlast.plugins.attached._assess.drills import for_attached, harshness, on_lab
 from outlast.plugins.attached._assess.in_place import InPlace, _is_safe
 from outlast.plugins.attached._assess.reading import _as_deployed, _digest_of_files
 from outlast.plugins.attached.spec import AttachedNode, AttachedSpec
 from outlast.plugins.patroni.attachment import PatroniManager
+from outlast.plugins.postgres.importers._assessed_cluster import AssessedCluster
 from outlast.systems.http import Answer
 from outlast.systems.registry import system
 

@@ -26,7 +26,8 @@ from outlast.checkers.causes.cause import Cause
 from outlast.checkers.durability.writes import acks_of, durable_acks_of, seconds_in
 from outlast.history._programs import ProgramRecord, commit_function
 from outlast.history._steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.history.op import I64, NEVER, NONE, Mask, Outcome
 from outlast.history.wording import rounded_seconds, seconds_beside
 from outlast.units import NS_PER_S

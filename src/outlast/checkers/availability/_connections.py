@@ -13,7 +13,8 @@ from typing import Final, NamedTuple
 from outlast.checkers.base import Evidence, Finding, Verdict, worst
 from outlast.checkers.durability.writes import seconds_in
 from outlast.history._connections import ConnectionAttempt
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.history.wording import seconds_beside
 from outlast.units import NS_PER_S
 

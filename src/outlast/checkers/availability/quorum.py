@@ -18,7 +18,8 @@ from outlast.checkers.durability.writes import (
     found_in,
     served,
 )
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.history.wording import seconds_beside
 from outlast.units import NS_PER_S
 

@@ -18,7 +18,8 @@ import numpy as np
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.values import acked, attempted, each_key, nothing_to_judge, value_of
 from outlast.errors import HistoryError
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.history.op import I64, Ops, Outcome
 from outlast.history.values import written
 

@@ -23,7 +23,8 @@ from outlast.checkers.durability.writes import (
 from outlast.checkers.values import list_of
 from outlast.clock import now_ns
 from outlast.history.access import without_probes
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.history.op import Mask, Outcome
 from outlast.history.wording import plural, rounded_seconds
 from outlast.units import NS_PER_S

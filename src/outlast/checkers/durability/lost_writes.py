@@ -24,7 +24,8 @@ from outlast.checkers.durability.writes import (
 )
 from outlast.checkers.values import list_of
 from outlast.history.access import workload_member
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.history.op import I64, NOT_OURS, Mask, Outcome
 from outlast.units import format_lsn
 

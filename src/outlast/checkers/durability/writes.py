@@ -12,7 +12,8 @@ import numpy as np
 
 from outlast.checkers.base import Finding, Verdict
 from outlast.history.access import without_probes, workload_member
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.history.op import I64, NONE, Mask, Outcome
 from outlast.units import NS_PER_S, format_lsn
 

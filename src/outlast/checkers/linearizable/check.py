@@ -34,7 +34,8 @@ from outlast.checkers.linearizable.prepare import (
 )
 from outlast.checkers.linearizable.sat import solve
 from outlast.gc_pause import pause_gc
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.history.op import NEVER, NONE, Ops, Outcome
 from outlast.history.wording import plural
 

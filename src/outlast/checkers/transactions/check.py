@@ -50,7 +50,8 @@ from outlast.checkers.transactions.visibility import check_visibility
 from outlast.checkers.values import place_of
 from outlast.extras import require
 from outlast.gc_pause import pause_gc
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.history.op import Ops, Outcome
 from outlast.history.txn import Txns, transactions
 from outlast.history.wording import plural

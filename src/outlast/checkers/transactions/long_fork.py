@@ -18,7 +18,8 @@ import numpy as np
 
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.values import nothing_to_judge, place_of
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.history.op import NONE, Ops, Outcome
 from outlast.history.txn import Txns, transactions
 from outlast.history.wording import plural

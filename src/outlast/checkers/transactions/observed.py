@@ -8,7 +8,7 @@ from itertools import islice
 from typing import TypeVar
 
 from outlast.checkers.base import Evidence
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.history.txn import Txns
 
 _T = TypeVar("_T")

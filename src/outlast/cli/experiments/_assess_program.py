@@ -22,7 +22,8 @@ from outlast.errors import ConfigError
 from outlast.experiments.assess._selection import FailureSelection
 from outlast.experiments.assess.assessor import AssessmentRequest
 from outlast.history.assessment import RecoveryObjectives
-from outlast.plugins._stack.arguments import attached_by, is_cluster_file
+from outlast.plugins._stack.arguments import is_cluster_file
+from outlast.plugins._stack.attached_argument import attached_by
 from outlast.plugins.postgres._failures.for_programs import ProgramCatalog
 from outlast.run.prepare import check_workloads, plan_drill
 from outlast.systems._program_failures import AssessedProgram

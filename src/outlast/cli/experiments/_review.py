@@ -22,7 +22,8 @@ from outlast.plugins._deployment.discovery.files import TOO_LARGE
 from outlast.plugins._deployment.discovery.unreviewable.steps import argument
 from outlast.plugins._deployment.formats.manifests import MANIFEST_BYTES_MAX
 from outlast.plugins._deployment.review.catalog import all_rules
-from outlast.plugins._stack.arguments import attached_by, is_cluster_file
+from outlast.plugins._stack.arguments import is_cluster_file
+from outlast.plugins._stack.attached_argument import attached_by
 from outlast.plugins._stack.next_steps import nothing_to_review
 from outlast.plugins._stack.own_files import review_of
 from outlast.report._review import print_review

@@ -56,7 +56,7 @@ from outlast.config.loader import NEEDS_PLACE, drill_document, load_drill_to_run
 from outlast.errors import ConfigError, UnavailableError, UnsuitableError
 from outlast.experiments.drill_formats import format_of
 from outlast.experiments.single_drill import plan_requested
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.history.store import load_run
 from outlast.hosts._program_folders import PROGRAM_PATHS
 from outlast.report.junit import junit

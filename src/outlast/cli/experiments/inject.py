@@ -38,7 +38,7 @@ from outlast.systems.wait import wait_until_ready
 from outlast.timeout_scaling import scaled, unscaled
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 HOLD_S: Final = 30.0
 

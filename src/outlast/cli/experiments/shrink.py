@@ -24,7 +24,7 @@ from outlast.config.loader import stored_drill
 from outlast.config.stored import stored_cluster
 from outlast.errors import ConfigError
 from outlast.experiments.campaigns.shrink import Repeats, Reproducer, Shrinker, Tally, suspects
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.history.store import RunDocument, load_run
 from outlast.history.wording import plural
 from outlast.hosts.state import new_run_folder, runs_folder

@@ -37,7 +37,7 @@ from outlast.cli.output import EXIT_CODES, asynchronous, print_json, write_file
 from outlast.clusters import lifecycle, lookup
 from outlast.config import ClusterSpec, load_cluster, split_overrides
 from outlast.errors import ClusterError, HistoryError, UnavailableError
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.postgres.soak.log_files import Diary
 from outlast.plugins.postgres.soak.plan import NAME, SoakTimes, check_settings, promotable, rotation
 from outlast.plugins.postgres.soak.runner import Director

@@ -34,7 +34,7 @@ from outlast.experiments.campaigns.tune import (
     pareto_front,
     recommended,
 )
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.hosts.state import new_run_folder
 from outlast.systems import registry as system_registry
 from outlast.units import parse_duration_s

@@ -38,7 +38,7 @@ from outlast.plugins.attached.sync_mode import UNKNOWN
 from outlast.plugins.postgres.servers.restricted_functions import missing_figures
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 LOG: Final = logging.getLogger(__name__)
 

@@ -15,7 +15,7 @@ from outlast.errors import ConfigError
 from outlast.hosts.state import SCRATCH_PROJECT, STARTED_PROJECT
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 
 @click.command()

@@ -13,7 +13,7 @@ from outlast.plugins.postgres.servers.foreign_cluster import ForeignCluster, loo
 from outlast.report.literal import literal_text
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 
 async def status_of(dsn: str, *, as_json: bool) -> int:

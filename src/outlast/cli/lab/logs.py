@@ -19,7 +19,7 @@ from outlast.report.literal import literal_text
 from outlast.workloads.config import CLIENT_HOST
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 
 @click.command()

@@ -21,7 +21,7 @@ from outlast.systems.base import Cluster, ClusterView, NodeView, Role
 from outlast.units import format_lsn
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 SERVERS: Final = {Role.PRIMARY: "primary", Role.STANDBY: "secondary", Role.READ_ONLY: "secondary"}
 """pg_auto_failover's name for the state of a server in each role."""

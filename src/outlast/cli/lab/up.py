@@ -40,7 +40,7 @@ from outlast.registry import default_system
 from outlast.systems.base import ClusterView
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 
 @dataclass(frozen=True, slots=True)

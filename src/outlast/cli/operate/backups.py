@@ -20,7 +20,7 @@ from outlast.plugins.postgres.backups.backup import Kind, RecoveryTarget
 from outlast.units import format_lsn
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
     from outlast.plugins.postgres.backups.backup import Backup
 
 lab_argument = click.argument("lab", required=False)

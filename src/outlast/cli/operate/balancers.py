@@ -38,7 +38,7 @@ from outlast.systems._startup import SkippedStep
 from outlast.systems.base import Cluster, ClusterView, Progress, Role
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 ACTIONS: Final = ("init", "status", "destroy", "add-replica", "remove-replica")
 REMEMBERED: Final = "pgbalancer-cluster.json"

@@ -20,7 +20,7 @@ from outlast.plugins.postgres.servers.parameters import set_parameters
 
 if TYPE_CHECKING:
     from outlast.config.cluster import Role
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 
 @click.command(name="add-node")

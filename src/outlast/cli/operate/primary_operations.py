@@ -18,7 +18,7 @@ from outlast.systems.base import Cluster, Maintainable, Switchable
 from outlast.systems.wait import wait_until_ready
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 WHOLE_TIMEOUT_S: Final = 120.0
 

@@ -28,7 +28,7 @@ from outlast.systems.base import Cluster, Maintainable
 from outlast.systems.wait import wait_for
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 STOP: Final = "stop_all_start_all"
 """The name of the fault that ``outlast stop`` injects to stop a node.

@@ -25,10 +25,10 @@ from outlast.cli.output import EXIT_CODES, print_json, say, warn
 from outlast.clock import deadline_ns
 from outlast.errors import ConfigError, OutlastError
 from outlast.former_name import FORMER_NAME
+from outlast.history.documents import JSON
 from outlast.history.formats import guess_format
 from outlast.history.formats.definition import format_names
 from outlast.history.formats.limits import DEFAULT_MAX_BYTES
-from outlast.history.history import JSON
 from outlast.report.findings import CheckResult
 from outlast.report.literal import literal_text
 from outlast.units import parse_duration_s, parse_size_bytes

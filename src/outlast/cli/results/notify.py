@@ -18,7 +18,7 @@ from outlast.notify.webhook import choose
 from outlast.report.literal import literal_text
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 FOR_EVER_S: Final = 10 * 365 * 86400.0
 

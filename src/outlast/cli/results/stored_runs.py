@@ -20,7 +20,7 @@ from outlast.history.assessment_store import FILE as ASSESSMENT_FILE
 from outlast.history.assessment_store import load_assessment
 from outlast.history.campaigns import FILE as CAMPAIGN_FILE
 from outlast.history.campaigns import CampaignStore
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.history.live import FILE as LIVE_FILE
 from outlast.history.live import read_live
 from outlast.history.matrices import FILE as MATRIX_FILE

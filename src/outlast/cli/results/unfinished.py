@@ -11,7 +11,7 @@ from outlast.history.live import Live
 from outlast.report.fault_report import span
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 
 def report_unfinished(folder: Path, live: Live, as_json: bool) -> int:

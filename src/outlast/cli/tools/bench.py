@@ -15,7 +15,7 @@ from outlast.cli.options import json_option, runtime_option
 from outlast.cli.output import print_json
 from outlast.errors import UnavailableError
 from outlast.extras import install_command
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.hosts.runtimes import NETNS
 
 if TYPE_CHECKING:

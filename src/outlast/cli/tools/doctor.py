@@ -19,7 +19,7 @@ from outlast.clusters.machine_checks import examine_machine
 from outlast.report.literal import literal_text
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 _STYLES: Final = {
     CheckState.OK: "green",

@@ -11,7 +11,7 @@ from outlast.cli.options import json_option
 from outlast.cli.output import asynchronous, print_json, say
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 
 @click.group()

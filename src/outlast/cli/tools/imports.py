@@ -28,7 +28,7 @@ from outlast.plugins.postgres.importers.this_machine import ThisMachine
 from outlast.report.literal import literal_text
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 
 @click.command("import")

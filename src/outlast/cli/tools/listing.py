@@ -36,7 +36,7 @@ from outlast.report.literal import literal_text
 
 if TYPE_CHECKING:
     from outlast.faults.base import Fault
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 
 def _presets() -> list[dict[str, JSON]]:

@@ -17,7 +17,7 @@ from outlast.faults.registry import faults
 from outlast.workloads import WORKLOADS
 
 if TYPE_CHECKING:
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 
 def schema(kind: str) -> dict[str, JSON]:

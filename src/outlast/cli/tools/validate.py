@@ -36,7 +36,7 @@ from outlast.run.manual_drill import BY_HAND
 
 if TYPE_CHECKING:
     from outlast.config import ClusterSpec, DrillSpec
-    from outlast.history.history import JSON
+    from outlast.history.documents import JSON
 
 
 @dataclass(frozen=True, slots=True)

@@ -26,7 +26,7 @@ from outlast.config import ClientsSpec, ClusterSpec, DrillSpec, TimelineEntry, W
 from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError, UnavailableError
 from outlast.faults.registry import fault
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.registry import Registry
 from outlast.run.stated_limits import judgeable
 from outlast.systems.base import Cluster, HasServers

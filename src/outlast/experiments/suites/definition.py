@@ -20,7 +20,7 @@ from outlast.config.validate import validate
 from outlast.errors import ConfigError
 from outlast.experiments.suites.expected import Case, Expected
 from outlast.experiments.suites.suite_file import SuiteFile
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.registry import Registry
 from outlast.systems.base import CAPABILITIES, Cluster
 

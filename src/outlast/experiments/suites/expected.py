@@ -12,7 +12,7 @@ from typing import Final
 from outlast.checkers._lab_differences import DIFFERENCES_CHECK
 from outlast.checkers.base import Finding, Verdict, worst
 from outlast.config import ClusterSpec
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.report.findings import CheckResult
 from outlast.report.run_report import Expectation, RunReport
 from outlast.report.suite_report import CodeCheckReport, MemberReport, SkippedReport

@@ -15,7 +15,7 @@ from outlast.errors import ClusterError
 from outlast.experiments.suites.suite import Stage
 from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.run.injections import Injections
 
 WHOLE_TIMEOUT_S: Final = 120.0

@@ -11,7 +11,7 @@ from outlast.faults.base import Fault, Injection, Mechanism
 from outlast.faults.host.host_state import power_back
 from outlast.faults.scope import Scope
 from outlast.files import exclusive_lock
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.hosts.base import Ability, Disk
 from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster

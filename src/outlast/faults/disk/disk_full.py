@@ -12,7 +12,8 @@ from outlast.errors import ConfigError
 from outlast.faults.base import Effect, End, Fault, Injection, Param, number
 from outlast.faults.disk.disk_fault import DiskFault, volumes_of
 from outlast.faults.host.host_state import bring_back
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.hosts.base import Disk
 from outlast.moved import moved_names
 from outlast.systems._sealed_hosts import HasSealedHosts

@@ -16,7 +16,8 @@ from typing import Final
 from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target
 from outlast.faults.disk.disk_fault import DiskFault, disk_of
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.hosts.base import Ability, DiskPace, Program
 from outlast.systems.base import Cluster
 

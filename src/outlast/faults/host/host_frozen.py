@@ -15,7 +15,8 @@ from typing import Final
 from outlast.errors import HostError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, pids_of
 from outlast.faults.host.host_state import answers, bring_back
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.history.wording import plural
 from outlast.hosts.base import Host, ProcessInfo
 from outlast.systems.base import Cluster

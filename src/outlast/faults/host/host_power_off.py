@@ -13,7 +13,7 @@ from typing import Final
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number
 from outlast.faults.host.host_state import answers, power_back, switch_off
 from outlast.faults.probes import power_ended
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.systems.base import Cluster
 
 

@@ -10,7 +10,8 @@ from typing import Final
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target
 from outlast.faults.host.host_state import booted, power_back, switch_off
 from outlast.faults.probes import booted_ns
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.systems.base import Cluster, HasPrimary
 from outlast.systems.wait import wait_until_ready
 

@@ -14,7 +14,7 @@ from outlast.config.zones import ZONE, zones_of
 from outlast.errors import ConfigError
 from outlast.faults.base import Param
 from outlast.faults.network.net_fault import CLIENT_PREFIX, NetFault, links_of
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.net.base import Conditions, Packets, Rule
 from outlast.systems.base import Cluster
 

@@ -8,7 +8,7 @@ from outlast.clusters.zone_links import usual_conditions
 from outlast.faults.base import Effect, Fault, Mechanism, Param
 from outlast.faults.network.link_fault import LINK_PARAMS, LinkFault
 from outlast.faults.network.net_fault import was
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.net.base import Conditions, Link, Rule
 from outlast.systems.base import Cluster
 

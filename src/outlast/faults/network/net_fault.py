@@ -16,7 +16,8 @@ from typing import Final, TypeVar
 from outlast.errors import HostError
 from outlast.faults.base import Effect, End, Fault, Injection
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.history.wording import plural
 from outlast.net.base import CUT, Conditions, Link, Rule
 from outlast.systems.base import Cluster

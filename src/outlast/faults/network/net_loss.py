@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from outlast.clusters.zone_links import usual_conditions
 from outlast.faults.base import Effect, Fault, Mechanism, Param
 from outlast.faults.network.link_fault import LINK_PARAMS, LinkFault, agrees, enough_to_show
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.net.base import Conditions, Link, Rule
 from outlast.systems.base import Cluster
 

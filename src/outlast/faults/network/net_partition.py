@@ -15,7 +15,7 @@ from outlast.errors import ConfigError
 from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param
 from outlast.faults.network.link_fault import around, far_ends
 from outlast.faults.network.net_fault import CLIENT_PREFIX, NetFault, joined, links_of, spread, was
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.net.base import CUT, Link, Rule
 from outlast.systems.base import Cluster
 

@@ -9,7 +9,7 @@ from outlast.errors import ConfigError
 from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param
 from outlast.faults.network.link_fault import far_ends, ports_of
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.history.wording import plural
 from outlast.systems.base import Cluster
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from outlast.faults.base import Effect, Fault, Mechanism, Param
 from outlast.faults.network.link_fault import LINK_PARAMS, LinkFault
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.net.base import Conditions, Link, Packets, Rule
 from outlast.systems.base import Cluster
 

@@ -10,7 +10,8 @@ from typing import Final
 from outlast.errors import HostError
 from outlast.faults.base import End, Fault, Injection, Mechanism
 from outlast.faults.host.host_state import bring_back
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.hosts.base import Host, Program
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for

@@ -16,7 +16,7 @@ from outlast.errors import ConfigError
 from outlast.faults.base import Effect, Fault, Injection, Param, number
 from outlast.faults.process.agent_fault import AgentFault
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster
 

@@ -11,7 +11,7 @@ from outlast.faults.base import Effect, Fault, Injection, Param, number, pids_of
 from outlast.faults.process._base import OnProcesses
 from outlast.faults.process.agent_fault import AgentFault, agents
 from outlast.faults.process.process_signal import check_process, find, process_name
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.systems._sealed_hosts import HasSealedHosts
 from outlast.systems.base import Cluster
 from outlast.systems.registry import system

@@ -15,7 +15,7 @@ from outlast.errors import HostError
 from outlast.faults.base import Effect, Fault, Injection, Param
 from outlast.faults.process.process_signal import SERVER, ProcessSignal, find, process_name
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.systems.base import Cluster, HasConsensus
 
 

@@ -17,7 +17,8 @@ from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param,
 from outlast.faults.host.host_state import bring_back, end_in_order
 from outlast.faults.probes import pause_ended
 from outlast.faults.process._base import OnProcesses
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.history.wording import plural
 from outlast.moved import moved_names
 from outlast.systems._sealed_hosts import HasSealedHosts

@@ -13,7 +13,8 @@ from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param,
 from outlast.faults.host.host_state import bring_back, end_in_order
 from outlast.faults.process._base import OnProcesses
 from outlast.faults.process.process_signal import SERVER, has_manager, process_name
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.history.wording import plural
 from outlast.systems.base import Cluster
 from outlast.systems.registry import system

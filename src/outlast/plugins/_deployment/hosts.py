@@ -12,11 +12,12 @@ from posixpath import basename
 from typing import Final
 
 from outlast.config.formats.text import decode
+from outlast.config.importers.base import Source
+from outlast.errors import ConfigError
 from outlast.history._lab_differences import LabDifference
 from outlast.plugins._deployment.facts.model import ClusterFacts
 from outlast.plugins._deployment.formats.settings import FileSetting
 from outlast.plugins._deployment.formats.sysctl import kernel_settings
-from outlast.sdk import ConfigError, Source
 from outlast.text_encoding import detect_encoding
 
 CLIENT: Final = "client"

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import re
+from typing import Final
+
+_VERSION: Final = re.compile(r"(?:postgresql|pgsql|postgres|pg)[/-]?(9\.\d|[12]\d)(?![\d])")
 
 
 def version_number(printed: str) -> str:
@@ -19,3 +22,9 @@ def version_key(version: str) -> tuple[int, ...]:
 def is_older(version: str, other: str) -> bool:
     """Return whether a version precedes another."""
     return version_key(version) < version_key(other)
+
+
+def version_in(path: str) -> str | None:
+    """Return the PostgreSQL version in a path such as /usr/pgsql-16/bin, or None."""
+    match = _VERSION.search(path)
+    return match[1] if match else None

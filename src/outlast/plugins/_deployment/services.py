@@ -9,6 +9,7 @@ from functools import lru_cache
 from pathlib import PurePosixPath
 from typing import Any, Final
 
+from outlast.config.importers.base import Source
 from outlast.plugins._deployment import repmgrd_script
 from outlast.plugins._deployment.formats.conf import conf_values
 from outlast.plugins._deployment.formats.haproxy.parser import config_arguments, loaded_files
@@ -27,7 +28,6 @@ from outlast.plugins._deployment.formats.units import (
 )
 from outlast.plugins._deployment.formats.yaml import read_yaml
 from outlast.plugins._deployment.hosts import COLLECTED_PRESET, FIRST_BOOT, HostFile, Stack, StackHost
-from outlast.sdk import Source
 
 STORES: Final = ("etcd", "consul", "zookeeper")
 _RELOAD: Final = "ExecReload=/bin/kill -HUP $MAINPID"

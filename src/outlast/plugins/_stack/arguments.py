@@ -3,52 +3,35 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from outlast.clusters import lookup
 from outlast.config.cluster import ClusterSpec
 from outlast.config.document import Document, read_document
 from outlast.config.loader import FORMATS, PRESETS, clusters_in
 from outlast.errors import ConfigError
-from outlast.plugins.postgres.importers._other_files import find_files
-from outlast.plugins.postgres.importers._other_files import format_of as format_of
+from outlast.plugins.postgres.importers._other_files import format_of
 
 if TYPE_CHECKING:
-    from outlast.plugins.attached.spec import AttachedSpec
+    pass
 
 # Use os.path: unlike pathlib, it does not raise an error for a user's path that is too long or unreadable.
 # ruff: noqa: PTH110
 
 
-def _document(argument: str) -> Document | None:
+def document_at(argument: str) -> Document | None:
+    """Return the parsed file that an argument names, or None if it cannot be read."""
     try:
         return read_document(Path(argument))
     except ConfigError:
         return None
 
 
-def attached_by(argument: str) -> AttachedSpec | None:
-    """Return the attached cluster that an argument names, by lab name or by file, or None. Raises ConfigError."""
-    is_lab = argument in lookup.labs() and lookup.is_attached(argument)
-    nodes = None if is_lab or (document := _document(argument)) is None else document.data.get("nodes")
-    if not is_lab and not (
-        isinstance(nodes, list) and any(isinstance(n, dict) and "host" in n for n in nodes)
-    ):
-        return None
-    # Imported here, because these modules load psycopg.
-    from outlast.plugins.attached.attachment import read_file
-    from outlast.plugins.attached.spec import attached
-
-    return attached(lookup.open_lab(argument, lookup.LOOK)) if is_lab else read_file(Path(argument))
-
-
 def is_described(argument: str) -> bool:
     """Return whether an argument is meant as a preset or a cluster file. Raises ConfigError for a drill file."""
     if argument in PRESETS or not os.path.exists(argument):
         return True
-    document = _document(argument)
+    document = document_at(argument)
     if document is None:
         return False
     keys = document.data.keys()
@@ -73,7 +56,7 @@ def is_cluster_file(argument: str) -> bool:
 
 def document_with_files(argument: str) -> Document | None:
     """Return the parsed cluster file that an argument names, if the file has the key ``files``; otherwise None."""
-    document = _document(argument) if os.path.isfile(argument) else None  # noqa: PTH113
+    document = document_at(argument) if os.path.isfile(argument) else None  # noqa: PTH113
     return document if document and "files" in document.data and is_described(argument) else None
 
 
@@ -90,9 +73,3 @@ def listed_files(document: Document) -> tuple[list[str], str | None]:
     if not isinstance(cluster, str | None):
         raise document.error("must be a cluster's name, in quotes", ("stack", "cluster"))
     return [str(base / str(path)) for path in paths], cluster
-
-
-def expanded(arguments: Sequence[str]) -> tuple[list[str], list[str]]:
-    """Return the files that the arguments name, with directories expanded, and the warnings from that search."""
-    found = find_files(arguments)
-    return found.read, found.warnings

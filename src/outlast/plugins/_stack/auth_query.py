@@ -6,6 +6,8 @@ import re
 from collections.abc import Collection, Iterator
 from typing import Final
 
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import ConfigError
 from outlast.history._lab_differences import LabDifference
 from outlast.plugins._deployment.formats.pgbouncer import secret_form
 from outlast.plugins._deployment.hosts import FIRST_BOOT, Stack
@@ -13,7 +15,6 @@ from outlast.plugins._deployment.model.pgbouncer import PgbouncerConfig, pgbounc
 from outlast.plugins._deployment.services import HostService, running
 from outlast.plugins._deployment.settings import auth_function_name
 from outlast.plugins._stack.entry import application, password_files, pooler_passwords
-from outlast.sdk import ClusterSpec, ConfigError
 
 _FROM_CATALOG: Final = re.compile(r"(?i)\bfrom\s+(pg_catalog\.)?pg_(shadow|authid)\b")
 

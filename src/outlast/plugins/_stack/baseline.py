@@ -7,6 +7,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final, cast
 
+from outlast.errors import ClusterError
 from outlast.plugins._deployment.services import running
 from outlast.plugins._stack import hosts
 from outlast.plugins._stack.cluster import StackCluster
@@ -14,7 +15,7 @@ from outlast.plugins._stack.entry import virtual_addresses
 from outlast.plugins._stack.reader import stack_of
 from outlast.plugins._stack.symmetry import are_nodes_alike
 from outlast.plugins.postgres.servers.baseline import Baseline, take_baseline
-from outlast.sdk import Cluster, ClusterError
+from outlast.systems.base import Cluster
 
 _AWAITED: Final = ("Sync Standby", "Quorum Standby")
 

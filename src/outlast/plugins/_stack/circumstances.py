@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
+from outlast.config.cluster import ClusterSpec
 from outlast.plugins._deployment.formats.patroni import split_address
 from outlast.plugins._deployment.model.admission import asks_for_password
 from outlast.plugins._deployment.model.deployment import Deployment
@@ -12,7 +13,6 @@ from outlast.plugins._deployment.model.nodes import DatabaseNode
 from outlast.plugins._stack.observed import wal_bytes_per_s
 from outlast.plugins._stack.reader import stack_of
 from outlast.plugins.postgres._failures.circumstances import Circumstances, stated_circumstances
-from outlast.sdk import ClusterSpec
 
 _PARAMETERS: Final = ("max_connections", "archive_mode")
 _WITH_LOOPBACK: Final = frozenset({"*", "0.0.0.0", "127.0.0.1", "localhost"})

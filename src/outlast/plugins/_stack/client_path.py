@@ -10,6 +10,7 @@ from typing import Final
 from psycopg.conninfo import conninfo_to_dict
 
 from outlast.config._entry_host import ENTRY_HOST
+from outlast.config.cluster import ClusterSpec
 from outlast.plugins._deployment.hosts import Stack, StackHost
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.model.keepalived import keepalived_of
@@ -17,7 +18,6 @@ from outlast.plugins._deployment.services import STORES, running
 from outlast.plugins._stack.entry import LOCAL, Listener, listeners_of, virtual_addresses
 from outlast.plugins._stack.facts import host_facts
 from outlast.plugins._stack.section import facts_of
-from outlast.sdk import ClusterSpec
 
 PROXIES: Final = ("haproxy", "pgbouncer", "pgpool")
 _ADDRESS_MOVERS: Final = ("keepalived", "vip-manager")

@@ -16,11 +16,16 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.clusters.lookup import write_spec
+from outlast.config.cluster import ClusterSpec, NodeSpec
+from outlast.config.drill import DrillSpec
+from outlast.errors import ClusterError, StalledError
+from outlast.faults.base import Fault
 from outlast.history._lab_differences import FAILING_ARCHIVER, LAB_GAP, LabDifference
 from outlast.history._rule_settings import RULE_SETTINGS
 from outlast.history._server_names import note_servers
 from outlast.history.cluster_logs import LOG_RULES
-from outlast.hosts.base import Completed
+from outlast.history.documents import JSON
+from outlast.hosts.base import Completed, Lab
 from outlast.plugins._stack import archiver, faults, hosts, rejoin, returning_services
 from outlast.plugins._stack.control import HostControl
 from outlast.plugins._stack.guest.journal import FAILED, UNSUPPORTED
@@ -38,27 +43,11 @@ from outlast.plugins.postgres.servers.inspection import brief_survey
 from outlast.plugins.postgres.servers.process_watch import waits
 from outlast.plugins.postgres.servers.remote_probe import ServerSighting, one_line
 from outlast.run.node_logs import end_of
-from outlast.sdk import (
-    JSON,
-    ClusterError,
-    ClusterSpec,
-    ClusterView,
-    DrillSpec,
-    Fault,
-    Lab,
-    NodeSpec,
-    NodeView,
-    OutageModel,
-    Role,
-    RouteView,
-    StalledError,
-    WorkerConfig,
-    scaled,
-    wait_for,
-)
 from outlast.systems import credentials
-from outlast.systems.wait import accepted, wait_until_ready
-from outlast.workloads.config import CLIENT_HOST
+from outlast.systems.base import ClusterView, NodeView, OutageModel, Role, RouteView
+from outlast.systems.wait import accepted, wait_for, wait_until_ready
+from outlast.timeout_scaling import scaled
+from outlast.workloads.config import CLIENT_HOST, WorkerConfig
 
 PROBE_S: Final = 2.0
 COMMAND_S: Final = 90.0

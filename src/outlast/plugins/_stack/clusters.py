@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from shlex import join, quote
 
+from outlast.errors import ConfigError
 from outlast.plugins._deployment.discovery.clusters import find_loose_clusters
 from outlast.plugins._deployment.discovery.files import FoundFile
 from outlast.plugins._deployment.discovery.grouping import Group
@@ -21,7 +22,6 @@ from outlast.plugins._stack.directory import read_directory, read_file
 from outlast.plugins._stack.loose import place_cluster
 from outlast.plugins._stack.loose.files import TRANSLATE
 from outlast.plugins._stack.shared_hosts import groups_on, keep_only
-from outlast.sdk import ConfigError
 
 
 @dataclass(eq=False)

@@ -8,6 +8,9 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import ClusterError, HostError, StalledError
+from outlast.hosts.base import Lab, Program
 from outlast.plugins._deployment.services import STORES
 from outlast.plugins._stack import hosts
 from outlast.plugins._stack.client_path import entry_addresses
@@ -17,7 +20,6 @@ from outlast.plugins._stack.guest.commands import ENABLED_UNITS, FAILED_UNITS
 from outlast.plugins._stack.guest.firmware import STAY_OFF
 from outlast.plugins._stack.section import facts_of
 from outlast.plugins._stack.shares import HostShares
-from outlast.sdk import ClusterError, ClusterSpec, HostError, Lab, Program, StalledError
 from outlast.systems._sealed_hosts import SHUTDOWN_S
 
 _TO_START: Final = "to-start"

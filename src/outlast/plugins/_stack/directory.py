@@ -10,7 +10,9 @@ from pathlib import Path
 from typing import Final
 
 from outlast.config.document import BYTES_MAX as CONFIGURATION_BYTES_MAX
+from outlast.config.importers.base import At, Source
 from outlast.config.snapshot import ACTIVE_SNAPSHOT
+from outlast.errors import ConfigError
 from outlast.plugins._deployment.discovery.file_names import is_spare_name, kind_by_name
 from outlast.plugins._deployment.discovery.files import (
     OUTSIDE,
@@ -24,7 +26,6 @@ from outlast.plugins._deployment.hosts import CLIENT, LIVE_SETTINGS, VERSIONS_FI
 from outlast.plugins._deployment.services import configured_services, running, with_units
 from outlast.plugins._stack.patches import created_files
 from outlast.plugins._stack.versions.listing import note_unlisted_patroni, read_versions
-from outlast.sdk import At, ConfigError, Source
 
 FILES_MAX: Final = 5000
 BYTES_MAX: Final = 256 << 20

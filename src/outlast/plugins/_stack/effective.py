@@ -8,6 +8,8 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import ConfigError
 from outlast.plugins._deployment.hosts import Stack
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._stack.reader import stack_of
@@ -15,7 +17,8 @@ from outlast.plugins._stack.section import facts_of
 from outlast.plugins.postgres._deployed.cluster import DeployedCluster
 from outlast.plugins.postgres.remedies import with_settings
 from outlast.plugins.postgres.system import PostgresSystem
-from outlast.sdk import Cluster, ClusterSpec, ConfigError, ObservedSymptom, Remedy
+from outlast.systems.assessment import ObservedSymptom, Remedy
+from outlast.systems.base import Cluster
 from outlast.systems.registry import system
 
 _known: dict[str, list[ClusterSpec]] = {}

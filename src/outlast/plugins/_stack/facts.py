@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import Final, Literal
 
 from outlast.plugins._deployment.commands import code_of
+from outlast.plugins._deployment.formats.conf import include_target, parse_conf
 from outlast.plugins._deployment.hosts import Stack, StackHost
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.model.keepalived import keepalived_of
@@ -15,7 +16,7 @@ from outlast.plugins._deployment.model.patroni_local import ROLES
 from outlast.plugins._deployment.model.pgbouncer import pgbouncer_of
 from outlast.plugins._deployment.releases import version_key
 from outlast.plugins._deployment.services import STORES, running, services_of
-from outlast.plugins._stack.section import HostFacts, SlotCopyFacts
+from outlast.plugins._stack.fact_types import HostFacts, SlotCopyFacts
 from outlast.plugins.postgres.servers._standby_names import standby_names
 
 MANAGERS: Final = {"patroni": "patroni", "repmgrd": "repmgr", "pgpool": "pgpool"}
@@ -187,3 +188,20 @@ def failback_s(stack: Stack) -> float:
     waits_s = [haproxy.time_to_mark_up_s for haproxy in Deployment(stack).haproxy]
     waits_s += [keepalived_of(service).failback_s for service in running(stack, "keepalived")]
     return max(waits_s) + 1 if waits_s else 0.0
+
+
+def postgres_home(host: StackHost) -> str:
+    """Return the home of the user postgres: Red Hat's if the files name it, or else Debian's."""
+    is_red_hat = "/var/lib/pgsql" in statements(host) + " ".join(host.files)
+    return "/var/lib/pgsql" if is_red_hat else "/var/lib/postgresql"
+
+
+def included_directories(host: StackHost) -> Iterator[str]:
+    """Yield the directory of each ``include_dir`` line in a host's files.
+
+    The lab must create them, because an empty directory is often missing from a copy or from Git.
+    """
+    for path in host.matching("*.conf"):
+        for line in parse_conf(host.text(path)):
+            if line.name == "include_dir" and line.value:
+                yield include_target(path, line.value)

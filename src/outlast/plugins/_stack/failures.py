@@ -6,6 +6,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from functools import cached_property
 
+from outlast.config.cluster import ClusterSpec
+from outlast.history.assessment import UntestedItem
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._stack.circumstances import circumstances_of
 from outlast.plugins._stack.effective import effective_spec, manager_system
@@ -17,7 +19,7 @@ from outlast.plugins.postgres._failures.circumstances import Circumstances
 from outlast.plugins.postgres._failures.selection import STALE_NODE
 from outlast.plugins.postgres.failures import BRIEF_S, START_S, FailureCatalog, step
 from outlast.plugins.postgres.replication_mode import stated_mode
-from outlast.sdk import ClusterSpec, FailureMode, UntestedItem
+from outlast.systems.assessment import FailureMode
 
 
 class StackFailures(FailureCatalog):

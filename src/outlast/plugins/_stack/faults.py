@@ -14,6 +14,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
 from outlast._secrets import redacted_value, secrets_in
+from outlast.errors import ConfigError, StalledError
+from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, number
 from outlast.faults.host.host_state import bring_back
 from outlast.faults.network.net_fault import planned_rules
 from outlast.faults.network.net_partition import Hosts, NetPartition, partition
@@ -21,21 +23,11 @@ from outlast.faults.operator_commands import Operation
 from outlast.faults.process.dcs import DcsSignal
 from outlast.faults.process.process_signal import ProcessSignal
 from outlast.faults.process.stop_all import StopAll
+from outlast.history.documents import JSON
 from outlast.net.base import Rule
 from outlast.plugins._deployment.services import STORES
 from outlast.plugins._stack.section import SYSTEM, facts_of
-from outlast.sdk import (
-    JSON,
-    Cluster,
-    ConfigError,
-    Effect,
-    Fault,
-    Injection,
-    Mechanism,
-    Param,
-    StalledError,
-    number,
-)
+from outlast.systems.base import Cluster
 
 if TYPE_CHECKING:
     from outlast.plugins._stack.control import HostControl

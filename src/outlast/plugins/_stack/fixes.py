@@ -11,9 +11,12 @@ from dataclasses import replace
 from pathlib import Path
 
 from outlast._secrets import redacted_command
+from outlast.config.cluster import ClusterSpec
 from outlast.config.serialise import to_document
+from outlast.errors import ConfigError, UnavailableError
 from outlast.history._review import REVIEW_KEY
 from outlast.history.assessment import ConfigChange
+from outlast.plugins._deployment.formats.errors import NotEditableError
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._stack.observed import correction_steps
 from outlast.plugins._stack.patches import patched, relative_name
@@ -25,8 +28,6 @@ from outlast.plugins._stack.steps.patroni import changed_keys, edit_config_optio
 from outlast.plugins._stack.unit_fixes import RESTART_SECTIONS, drop_in_changes
 from outlast.plugins._stack.versions.upgrade import UPGRADE_KEY, upgraded_listing
 from outlast.plugins.postgres.editing.diff import unified_diff
-from outlast.plugins.postgres.editing.editor import NotEditableError
-from outlast.sdk import ClusterSpec, ConfigError, UnavailableError
 
 
 def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:

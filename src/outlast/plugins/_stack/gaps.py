@@ -11,6 +11,7 @@ from pathlib import PurePosixPath
 from typing import Final
 
 from outlast.plugins._deployment.commands import code_of, command_lines, invocations, without_comments
+from outlast.plugins._deployment.formats.addresses import ADDRESS, host_and_port
 from outlast.plugins._deployment.formats.consul import read_entries, with_switch_instead
 from outlast.plugins._deployment.formats.settings import FileSetting
 from outlast.plugins._deployment.hosts import HostFile, Stack, StackHost
@@ -22,10 +23,7 @@ from outlast.plugins._stack.haproxy_gaps import fit_connections, note_haproxy_ga
 from outlast.plugins._stack.memory_gaps import fit_memory
 from outlast.plugins._stack.packages import PACKAGES
 from outlast.plugins._stack.programs import is_fetched, layers, locate
-from outlast.plugins.postgres.importers.draft import host_and_port
 
-_OCTET: Final = r"(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
-ADDRESS: Final = re.compile(rf"(?<![\w.])(?:{_OCTET}\.){{3}}{_OCTET}(?!\w|\.\w)")
 _SUPPLIED: Final = re.compile(
     r"sudo|systemctl|patroni(ctl)?|postgres|postmaster|psql|initdb|(create|drop)(db|user)|repmgrd?|.*-check-db-dir"
     r"|pg_(ctl|basebackup|rewind|isready|controldata|archivecleanup|dump|restore)"

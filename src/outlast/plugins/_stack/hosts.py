@@ -9,8 +9,9 @@ from ipaddress import IPv4Interface, IPv4Network
 from pathlib import Path
 from typing import Final
 
+from outlast.errors import ConfigError, HostError
 from outlast.hosts.agent import clocks
-from outlast.hosts.base import Completed
+from outlast.hosts.base import Completed, Host, Lab, Program
 from outlast.hosts.certificates import Authority
 from outlast.hosts.netns.lab_files import init_pid
 from outlast.hosts.netns.network_manager import BRIDGE
@@ -23,7 +24,7 @@ from outlast.plugins._stack.guest import client as guest_client
 from outlast.plugins._stack.guest import firmware, store
 from outlast.plugins._stack.guest.seal import SealPlan
 from outlast.plugins._stack.versions.postgres_features import socket_links
-from outlast.sdk import ConfigError, Host, HostError, Lab, Program, wait_for
+from outlast.systems.wait import wait_for
 from outlast.workloads.config import CLIENT_HOST
 
 DISK_MB: Final = 1024

@@ -13,7 +13,9 @@ import psycopg
 from psycopg import sql
 
 from outlast._polling import poll_interval_s
+from outlast.errors import ClusterError, StalledError
 from outlast.history._lab_differences import described
+from outlast.hosts.base import Program
 from outlast.plugins._deployment.hosts import DATA_FILES, FIRST_BOOT, Stack, StackHost
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.model.pgpool import PgpoolInstance
@@ -31,10 +33,11 @@ from outlast.plugins._stack.patroni_files import CONFIG_FILES, config_directory
 from outlast.plugins._stack.start_logs import StartLogs
 from outlast.plugins._stack.versions.patroni_builds import INSTALLING, RAFT_VOTER
 from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.sdk import ClusterError, Program, Progress, StalledError, scaled, wait_for
 from outlast.systems._kept_probes import keeping_probes
+from outlast.systems.base import Progress
 from outlast.systems.credentials import PASSFILE
-from outlast.systems.wait import Unmet, stop_polling
+from outlast.systems.wait import Unmet, stop_polling, wait_for
+from outlast.timeout_scaling import scaled
 from outlast.workloads.config import CLIENT_HOST
 
 STEP_S: Final = 60.0

@@ -16,9 +16,9 @@ from typing import Any, Final
 
 from pydantic import ConfigDict, TypeAdapter, with_config
 
+from outlast.errors import ConfigError
 from outlast.plugins._deployment.facts.model import FACTS_FILE
 from outlast.plugins._deployment.hosts import Stack
-from outlast.sdk import ConfigError
 
 _KEPT_MAX: Final = 32
 

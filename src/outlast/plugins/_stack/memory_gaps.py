@@ -13,10 +13,10 @@ from outlast.errors import ConfigError
 from outlast.plugins._deployment.commands import without_comments
 from outlast.plugins._deployment.formats.conf import is_conf, parse_conf
 from outlast.plugins._deployment.formats.conf_units import as_boolean, as_number
+from outlast.plugins._deployment.formats.errors import NotEditableError
 from outlast.plugins._deployment.formats.settings import Edit, FileSetting
 from outlast.plugins._deployment.formats.yaml import read_yaml
 from outlast.plugins._deployment.hosts import HostFile, Stack
-from outlast.plugins.postgres.editing.editor import NotEditableError
 
 _BUFFERS: Final = ("shared_buffers", "wal_buffers")
 _NAMES: Final = (*_BUFFERS, "huge_pages")

@@ -2,53 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
-from outlast.history._review import ReviewItem
 from outlast.history.wording import joined
-from outlast.plugins._deployment.facts.model import FACTS_FILE, RoleSetting, ServerFact, unobserved_line
+from outlast.plugins._deployment.facts.model import FACTS_FILE, RoleSetting, ServerFact
 from outlast.plugins._deployment.hosts import HostFile, Stack
+from outlast.plugins._stack.review.observed import observed_problems
 from outlast.systems.assessment import Remedy
 
 if TYPE_CHECKING:
-    from outlast.plugins._deployment.facts.problem import FactProblem
-
-COLLECT_AGAIN: Final = " Then collect again."
-
-
-def _problems(stack: Stack) -> list[FactProblem]:
-    if stack.observed is None:
-        return []
-    # Imported here, because it loads the whole review.
-    from outlast.plugins._deployment.facts.checks import problems_of
-
-    return problems_of(stack.observed.hosts)
-
-
-def review_facts(stack: Stack) -> Iterator[ReviewItem]:
-    """Yield review findings for the problems observed on the real hosts. Editing the copied files cannot fix these."""
-    for problem in _problems(stack):
-        yield ReviewItem(
-            file=str(Path(stack.origin, FACTS_FILE)),
-            line=None,
-            severity=problem.severity,
-            summary=problem.text("summary"),
-            consequence=problem.text("consequence"),
-            correction=problem.text("correction") + COLLECT_AGAIN * problem.is_error,
-            cost=problem.text("cost"),
-            rule=problem.rule,
-        )
-    if stack.observed and (subjects := unobserved(stack)):
-        yield ReviewItem(
-            file=str(Path(stack.origin, FACTS_FILE)),
-            line=None,
-            severity="note",
-            summary=f"Not observed: {subjects}",
-            rule="not-observed",
-        )
+    pass
 
 
 def correction_steps(stack: Stack) -> list[str]:
@@ -59,7 +24,7 @@ def correction_steps(stack: Stack) -> list[str]:
     return [
         f"First correct this, because the later steps assume healthy hosts: {problem.text('summary')}. "
         f"{problem.text('correction')}"
-        for problem in _problems(stack)
+        for problem in observed_problems(stack)
         if problem.is_error
     ]
 
@@ -70,7 +35,7 @@ def note_errors(stack: Stack) -> None:
     Such a difference keeps drills from passing. An error is recorded even if the lab reproduces it, because the error
     may still have no effect in the lab. For example, the lab may choose another synchronous standby.
     """
-    for problem in (problem for problem in _problems(stack) if problem.is_error):
+    for problem in (problem for problem in observed_problems(stack) if problem.is_error):
         stack.differ(
             str(Path(stack.origin, FACTS_FILE)), problem.text("summary"), "a lab may not show its effect"
         )
@@ -105,14 +70,6 @@ def withhold_programs(stack: Stack) -> None:
                 host.files[permission.target] = replace(
                     host.files.get(permission.target, HostFile(b"")), is_executable=False
                 )
-
-
-def unobserved(stack: Stack) -> str:
-    """Describe what was not observed on the user's real hosts, or return "" if everything was."""
-    if stack.observed is None:
-        return "the running hosts, with their services, permissions, firewalls and role settings"
-    subjects = {host.name: ["the running host"] for host in stack.hosts}
-    return unobserved_line(subjects | {host.name: host.unobserved for host in stack.observed.hosts})
 
 
 def _primary(stack: Stack) -> ServerFact | None:

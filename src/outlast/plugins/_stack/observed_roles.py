@@ -7,6 +7,7 @@ from typing import Final
 import psycopg
 from psycopg import sql
 
+from outlast.errors import ClusterError
 from outlast.plugins._deployment.facts.model import AuthFunction
 from outlast.plugins._deployment.hosts import Stack
 from outlast.plugins._deployment.model.pgbouncer import pgbouncer_of
@@ -15,7 +16,6 @@ from outlast.plugins._deployment.settings import auth_function_name
 from outlast.plugins._stack.auth_query import auth_users
 from outlast.plugins._stack.cluster import StackCluster
 from outlast.plugins._stack.observed import role_settings
-from outlast.sdk import ClusterError
 
 TIMEOUT_S: Final = 30.0
 _APPLIED: Final = (

@@ -17,16 +17,12 @@ from outlast.plugins._deployment.discovery.unreviewable.steps import argument
 from outlast.plugins._deployment.operators.cloudnative import CloudNativeCluster
 from outlast.plugins._deployment.operators.cluster import OperatedCluster
 from outlast.plugins._deployment.review.catalog import require_rules
-from outlast.plugins._stack.arguments import (
-    attached_by,
-    document_with_files,
-    format_of,
-    is_cluster_file,
-    listed_files,
-)
+from outlast.plugins._stack.arguments import document_with_files, is_cluster_file, listed_files
+from outlast.plugins._stack.attached_argument import attached_by
 from outlast.plugins._stack.clusters import UserCluster, UserClusters, find_clusters
 from outlast.plugins._stack.next_steps import nothing_to_review
 from outlast.plugins._stack.review import review_found
+from outlast.plugins.postgres.importers._other_files import format_of
 
 RUN_AS_WRITTEN: Final = (
     *("patroni", "patronictl", "repmgr", "pgpool", "haproxy", "pgbouncer", "postgresql", "pg_hba", "etcd"),

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.config.snapshot import FileSnapshot
-from outlast.sdk import ConfigError
+from outlast.errors import ConfigError
 
 _NEW_FILE: Final = "--- /dev/null\n"
 _HUNK: Final = re.compile(rb"(?m)^@@ -(\d+),(\d+) .*\n((?:[-+ \\].*\n)*)")

@@ -8,14 +8,13 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from outlast.errors import UnavailableError
 from outlast.plugins._deployment.formats.units import STOPPED
 from outlast.plugins._deployment.hosts import DATA_FILES, LIVE_SETTINGS, Stack, StackHost
 from outlast.plugins._deployment.model.patroni import local_config
 from outlast.plugins._deployment.services import HostService, list_units, running, services_of
-from outlast.plugins._stack.facts import host_facts, statements
+from outlast.plugins._stack.facts import host_facts, included_directories, statements
 from outlast.plugins._stack.programs import locate
-from outlast.plugins._stack.roots import included_directories
-from outlast.sdk import UnavailableError
 
 CONFIG_FILES: Final = "/etc/outlast/config-files"
 """Where the user's ``config_dir`` files are kept during Patroni's bootstrap.

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Final
 
 import outlast
+from outlast.errors import UnavailableError
 from outlast.hosts.state import cache_folder
 from outlast.plugins._deployment.hosts import HostFile, Stack, StackHost
 from outlast.plugins._deployment.model.keepalived import keepalived_of
@@ -26,7 +27,6 @@ from outlast.plugins._stack.guest import client, commands
 from outlast.plugins._stack.versions.patroni_builds import PatroniBuild
 from outlast.plugins._stack.versions.postgres_features import lacking_features
 from outlast.plugins.postgres.builds.install import CONTRIB, PostgresInstall, find, installed
-from outlast.sdk import UnavailableError
 
 _PACKAGES: Final = {"ip": "iproute2", "sshd": "openssh", "killall": "psmisc", "repmgrd": "repmgr"}
 _DAEMONS: Final = (

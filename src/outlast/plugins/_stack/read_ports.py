@@ -13,8 +13,9 @@ from outlast.hosts.base import Program
 from outlast.plugins._stack.section import facts_of
 from outlast.plugins.postgres._features.read_ports import ReadPort
 from outlast.plugins.postgres.builds._clients import lab_build
-from outlast.sdk import Cluster, scaled
+from outlast.systems.base import Cluster
 from outlast.systems.credentials import PASSFILE
+from outlast.timeout_scaling import scaled
 from outlast.workloads.config import CLIENT_HOST
 
 TIMEOUT_S: Final = 10.0

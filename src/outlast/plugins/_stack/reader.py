@@ -8,8 +8,10 @@ from ipaddress import IPv4Address
 from pathlib import Path
 from typing import Any, Final
 
+from outlast.config.cluster import ClusterSpec
 from outlast.config.document import Document
 from outlast.config.validate import validate
+from outlast.errors import ConfigError
 from outlast.plugins._deployment.hosts import COLLECTED_PRESET, FIRST_BOOT, Stack
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.model.keepalived import keepalived_of
@@ -29,12 +31,12 @@ from outlast.plugins._stack.loose.saving import read_saved_differences
 from outlast.plugins._stack.next_steps import naming_next_steps
 from outlast.plugins._stack.patches import patched
 from outlast.plugins._stack.patroni_files import hold_back
+from outlast.plugins._stack.review.observed import unobserved
 from outlast.plugins._stack.rule_settings import rule_settings
 from outlast.plugins._stack.section import ROUTE, SYSTEM, StackFacts, facts_of
 from outlast.plugins._stack.side_services import leave_out_side_services
 from outlast.plugins._stack.unit_differences import note_units
 from outlast.plugins._stack.used_files import mark_unread_files
-from outlast.sdk import ClusterSpec, ConfigError
 
 _OWN_SUBNET: Final = "169.254.77.0/24"
 """The subnet of the lab's bridge. It is link-local, so that it does not collide with the user's addresses."""
@@ -233,7 +235,7 @@ def _document(
         patch=dict(patch or {}),
         gap=next((f"{Path(gap.place).name}: {gap.yours}" for gap in stack.gaps), ""),
         digest=stack.digest(),
-        unobserved=observed.unobserved(stack),
+        unobserved=unobserved(stack),
         manager=facts.manager_of(stack),
         entry=entry_of(stack) + (f" dbname={alias}" if alias != database else ""),
         superuser=facts.logins(stack)["superuser"][0],

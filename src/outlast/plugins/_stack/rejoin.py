@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from typing import Final
 
+from outlast.errors import OutlastError
 from outlast.plugins._deployment.formats.units import BY_HAND, listed_units
 from outlast.plugins._stack.guest.init import BOOTED
 from outlast.plugins._stack.hosts import root_of, run_on
 from outlast.plugins._stack.section import facts_of
-from outlast.sdk import Cluster, Killable, OutlastError, wait_for
+from outlast.systems.base import Cluster, Killable
+from outlast.systems.wait import wait_for
 
 _BOOT_S: Final = 90.0
 

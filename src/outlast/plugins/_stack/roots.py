@@ -6,20 +6,19 @@ import contextlib
 import json
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path, PurePosixPath
 from typing import Final
 
 from outlast._private_files import write_private
+from outlast.errors import ConfigError
 from outlast.hosts.certificates import Authority
-from outlast.plugins._deployment.formats.conf import include_target, parse_conf
 from outlast.plugins._deployment.hosts import HostFile, Stack, StackHost
 from outlast.plugins._deployment.services import services_of
-from outlast.plugins._stack.facts import host_facts, statements
+from outlast.plugins._stack.facts import host_facts, included_directories, postgres_home, statements
 from outlast.plugins._stack.guest.init import SETTINGS, InitSettings
 from outlast.plugins._stack.guest.processes import SSH_USER
 from outlast.plugins._stack.programs import locate
-from outlast.sdk import ConfigError
 
 _LINKS: Final = {**{name: f"usr/{name}" for name in ("bin", "sbin", "lib", "lib64")}, "var/run": "../run"}
 _DIRECTORIES: Final = (
@@ -87,12 +86,6 @@ def supply_certificates(host: StackHost, stack: Stack, authority: Authority) -> 
         host.files[path] = HostFile(authority.certificate if is_authority else pem)
 
 
-def postgres_home(host: StackHost) -> str:
-    """Return the home of the user postgres: Red Hat's if the files name it, or else Debian's."""
-    is_red_hat = "/var/lib/pgsql" in statements(host) + " ".join(host.files)
-    return "/var/lib/pgsql" if is_red_hat else "/var/lib/postgresql"
-
-
 def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> None:
     """Add a host's system files: its users, host names and sshd configuration.
 
@@ -155,17 +148,6 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
             )
         ),
     )
-
-
-def included_directories(host: StackHost) -> Iterator[str]:
-    """Yield the directory of each ``include_dir`` line in a host's files.
-
-    The lab must create them, because an empty directory is often missing from a copy or from Git.
-    """
-    for path in host.matching("*.conf"):
-        for line in parse_conf(host.text(path)):
-            if line.name == "include_dir" and line.value:
-                yield include_target(path, line.value)
 
 
 def is_supplied_etcd(host: StackHost) -> bool:

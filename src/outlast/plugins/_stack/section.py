@@ -9,6 +9,7 @@ from pydantic import JsonValue
 
 from outlast.config.sections import ClusterSection, HasSections
 from outlast.config.traits import SystemTraits
+from outlast.plugins._stack.fact_types import HostFacts, SlotCopyFacts
 
 SYSTEM: Final = "as-written"
 ROUTE: Final = "entry"
@@ -31,24 +32,6 @@ STACK: Final[ClusterSection[Mapping[str, JsonValue]]] = ClusterSection(
 )
 
 
-class HostFacts(TypedDict):
-    """The facts about one host.
-
-    Attributes:
-        units: The systemd unit of each program, by program name.
-        config: The path of Patroni's or repmgr's configuration, or "".
-        member: The host's name in Patroni, or else its host name.
-        port: PostgreSQL's port, or 0 if the host has no server.
-        data: PostgreSQL's data directory, or "".
-    """
-
-    units: dict[str, str]
-    config: str
-    member: str
-    port: int
-    data: str
-
-
 class ReadPortFacts(TypedDict):
     """The facts about an HAProxy port for read-only traffic.
 
@@ -62,17 +45,6 @@ class ReadPortFacts(TypedDict):
     hosts: list[str]
     standbys_min: int
     drops_primary_s: float
-
-
-class SlotCopyFacts(TypedDict):
-    """The logical replication slots that Patroni copies to standbys, and the nodes that must have them.
-
-    ``wait_s`` is how long the copying may take in a new lab.
-    """
-
-    slots: list[str]
-    nodes: list[str]
-    wait_s: float
 
 
 class StackFacts(TypedDict):

@@ -8,6 +8,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from outlast.config.cluster import ClusterSpec
+from outlast.config.drill import DrillSpec
+from outlast.history.assessment import FindingKind
 from outlast.plugins._deployment.formats.units import BY_HAND, listed_units
 from outlast.plugins._deployment.hosts import Stack
 from outlast.plugins._deployment.services import STORES, running, services_of
@@ -19,7 +22,7 @@ from outlast.plugins._stack.unit_fixes import (
     restart_remedy,
     slow_to_restart,
 )
-from outlast.sdk import ClusterSpec, DrillSpec, FindingKind, ObservedSymptom, Remedy
+from outlast.systems.assessment import ObservedSymptom, Remedy
 
 _HOST_LOSSES: Final = ("host_power_off", "host_frozen", "net_partition")
 _UNAVAILABLE: Final = (FindingKind.SLOW_RECOVERY, FindingKind.NO_FAILOVER, FindingKind.NO_REJOIN)

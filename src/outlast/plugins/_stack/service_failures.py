@@ -9,6 +9,7 @@ from typing import Final
 from psycopg.conninfo import conninfo_to_dict
 
 from outlast.config._entry_host import ENTRY_HOST
+from outlast.history.assessment import UntestedItem
 from outlast.plugins._deployment.formats.units import BY_HAND, listed_units
 from outlast.plugins._deployment.hosts import Stack
 from outlast.plugins._deployment.model.deployment import Deployment
@@ -25,7 +26,7 @@ from outlast.plugins._stack.guest.firmware import REBOOT_S
 from outlast.plugins._stack.section import facts_of
 from outlast.plugins._stack.service_faults import DRAIN_S
 from outlast.plugins.postgres.failures import START_S, FailureCatalog, step
-from outlast.sdk import FailureMode, UntestedItem
+from outlast.systems.assessment import FailureMode
 
 _AWAY_S: Final = 4
 """How many seconds a service or a host stays down in a drill that need not wait for a database failover.

@@ -8,13 +8,16 @@ import signal
 from collections.abc import Collection, Coroutine, Mapping
 from typing import TYPE_CHECKING, Final, cast
 
+from outlast.errors import ConfigError
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param
 from outlast.faults.host.host_power_off import HostPowerOff
 from outlast.faults.host.host_state import bring_back
 from outlast.faults.process.process_signal import check_process, find, process_name
+from outlast.history.documents import JSON
 from outlast.history.history import Ending
 from outlast.plugins._stack.section import SYSTEM
-from outlast.sdk import JSON, Cluster, ConfigError, Effect, End, Fault, Injection, Mechanism, Param
 from outlast.systems._sealed_hosts import SHUTDOWN_S
+from outlast.systems.base import Cluster
 
 if TYPE_CHECKING:
     from outlast.plugins._stack.control import HostControl

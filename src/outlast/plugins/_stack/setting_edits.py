@@ -6,7 +6,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
+from outlast.config.cluster import ClusterSpec
 from outlast.config.snapshot import ACTIVE_SNAPSHOT
+from outlast.errors import ConfigError
 from outlast.history.assessment import ConfigChange
 from outlast.plugins._deployment.hosts import Stack
 from outlast.plugins._stack.effective import deployed_cluster
@@ -16,7 +18,6 @@ from outlast.plugins._stack.section import facts_of
 from outlast.plugins.postgres._deployed.cluster import DeployedCluster
 from outlast.plugins.postgres.editing.changes import UserFiles
 from outlast.plugins.postgres.editing.diff import unified_diff
-from outlast.sdk import ClusterSpec, ConfigError
 
 
 def setting_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:

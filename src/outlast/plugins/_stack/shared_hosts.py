@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from outlast.errors import ConfigError
 from outlast.plugins._deployment.discovery.files import FoundFile
 from outlast.plugins._deployment.discovery.grouping import Group, group_members
 from outlast.plugins._deployment.discovery.members import (
@@ -25,7 +26,6 @@ from outlast.plugins._deployment.formats.units import UNIT_DIRECTORIES
 from outlast.plugins._deployment.hosts import HostFile, Stack, StackHost
 from outlast.plugins._deployment.model.patroni import local_config
 from outlast.plugins._deployment.services import HostService, configured_services, running, with_units
-from outlast.sdk import ConfigError
 
 _MANAGERS: Final = ("patroni", "repmgrd")
 _PROXIES: Final = ("haproxy", "pgbouncer", "pgpool")

@@ -7,14 +7,15 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import OutlastError
 from outlast.plugins._deployment.hosts import Stack
 from outlast.plugins._deployment.services import running
 from outlast.plugins._stack.patches import patched
 from outlast.plugins._stack.reader import stack_of
 from outlast.plugins._stack.section import facts_of
-from outlast.plugins._stack.subject import translated_cluster
+from outlast.plugins.postgres.importers._assessed_cluster import translated_cluster
 from outlast.plugins.postgres.importers.evidence import ImportOptions
-from outlast.sdk import ClusterSpec, OutlastError
 
 _known: dict[str, ClusterSpec | None] = {}
 

@@ -14,11 +14,15 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
 from outlast.config._entry_host import ENTRY_HOST
+from outlast.config.cluster import ClusterSpec
 from outlast.config.serialise import to_document
+from outlast.errors import ConfigError, UnavailableError
 from outlast.extras import missing
 from outlast.history._lab_differences import LabDifference
 from outlast.history._review import REVIEW_KEY, ReviewItem
-from outlast.history.history import JSON
+from outlast.history.assessment import FindingKind, UntestedItem
+from outlast.history.documents import JSON
+from outlast.hosts.base import Lab
 from outlast.plugins._deployment.hosts import HostFile, Stack
 from outlast.plugins._deployment.services import services_of
 from outlast.plugins._stack import entry, hosts, programs, roots
@@ -52,25 +56,14 @@ from outlast.plugins.postgres.builds._extensions import require_extensions, with
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.builds.provisioning import provide_postgres
 from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
-from outlast.sdk import (
-    ClusterSpec,
-    ConfigError,
-    FailureMode,
-    FindingKind,
-    Lab,
-    ObservedSymptom,
-    Progress,
-    Remedy,
-    System,
-    UnavailableError,
-    UntestedItem,
-    on_demand,
-    publish,
-)
 from outlast.systems import credentials
 from outlast.systems._sealed_hosts import ENTRY_PORT
+from outlast.systems.assessment import FailureMode, ObservedSymptom, Remedy
+from outlast.systems.base import Progress
 from outlast.systems.builds import own_program
+from outlast.systems.on_demand import on_demand
 from outlast.systems.registry import system
+from outlast.systems.system import System, publish
 from outlast.workloads.config import CLIENT_HOST
 
 _UNANNOUNCED = "virtual-ip-not-announced"

@@ -10,13 +10,14 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path, PurePosixPath
 from typing import Final
 
+from outlast.errors import UnavailableError
 from outlast.history.assessment import ConfigChange
 from outlast.plugins._deployment.formats.units import UNIT_DIRECTORIES
 from outlast.plugins._deployment.hosts import Stack
 from outlast.plugins._deployment.services import PROGRAMS, HostService, running
 from outlast.plugins._stack.patches import relative_name
 from outlast.plugins.postgres.editing.diff import new_file_diff
-from outlast.sdk import Remedy, UnavailableError
+from outlast.systems.assessment import Remedy
 
 RESTART_SECTIONS: Final = ("unit", "services")
 """The prefixes of a restart fix's setting keys, as in ``unit.pgbouncer.Restart`` or ``services.proxy.restart``."""

@@ -11,7 +11,7 @@ from outlast.config import DrillSpec
 from outlast.config.target_lists import split_targets
 from outlast.errors import ConfigError, UnavailableError
 from outlast.faults.process.process_signal import MANAGER, SERVER
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.attached.faults.network import check_partition
 from outlast.plugins.attached.managers import NO_MANAGER
 from outlast.plugins.attached.safety_limits import limited

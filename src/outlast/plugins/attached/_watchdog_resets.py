@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from outlast.faults.process.process_signal import MANAGER, SERVER
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.attached.cluster import AttachedServers
 
 _SIGNAL_FAULTS: Final = ("process_kill", "process_pause", "host_frozen", "host_power_off")

@@ -17,7 +17,7 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.config.cluster import ClusterSpec
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.hosts.base import Lab
 from outlast.plugins.attached.identity import IdentityCheck, ServerIdentity, Witness
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec

@@ -12,7 +12,8 @@ from typing import Final
 from outlast.clock import now_ns
 from outlast.errors import HostError, UnavailableError
 from outlast.faults.base import Effect, End, Fault, Injection
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.hosts.attached.transport import SILENCE_S, CarriedAgent
 from outlast.plugins.attached.faults.steps import MachineAction, actions_of, in_words
 from outlast.plugins.kubernetes.cluster import KubernetesCluster

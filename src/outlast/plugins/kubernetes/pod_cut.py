@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from outlast.errors import HostError, OutlastError, UnavailableError
 from outlast.faults.base import Effect, Injection
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.hosts.attached.transport import CarriedAgent
 from outlast.net.base import Packets
 from outlast.net.netlink import encode_batch

@@ -17,7 +17,8 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from outlast.errors import ClusterError, HostError
 from outlast.faults.base import Effect, End, Fault, Injection, Param, flag, number
 from outlast.faults.targets import resolve
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.plugins.kubernetes import cordon
 from outlast.plugins.kubernetes._faults.base import KubernetesFault, in_kubernetes
 from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure

@@ -8,7 +8,8 @@ from typing import Final
 from outlast.errors import ConfigError, HostError, UnavailableError
 from outlast.faults.base import Effect, End, Injection
 from outlast.faults.process.process_signal import MANAGER, SERVER
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.hosts.attached.transport import CarriedAgent
 from outlast.plugins.attached.faults.steps import MachineAction
 from outlast.plugins.kubernetes.ephemeral import HeldFault

@@ -12,7 +12,7 @@ from typing import Any, Final
 from outlast.clock import now_ns
 from outlast.errors import HostError, UnavailableError
 from outlast.faults.base import Effect, Fault, Injection
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.hosts.attached.transport import CarriedAgent, MachineAccess
 from outlast.plugins.attached.faults.network import KNOCK_S, answering
 from outlast.plugins.kubernetes import janitor

@@ -9,7 +9,7 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec, ServiceKind, ServiceSpec
 from outlast.errors import ClusterError, UnavailableError
 from outlast.files import last_lines
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.hosts.base import Host
 from outlast.plugins.monitoring import (
     alertmanager,

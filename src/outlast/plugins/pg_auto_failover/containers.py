@@ -11,8 +11,10 @@ from collections.abc import Sequence
 from typing import Final
 
 from outlast.config.importers.base import At, shown
+from outlast.plugins._deployment.formats.values import switch
+from outlast.plugins.compose.importer._roles import MANAGED, ContainerRole
 from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.readers import MANAGED, ContainerCluster, ContainerRole
+from outlast.plugins.compose.importer.readers import ContainerCluster
 from outlast.plugins.compose.importer.server_settings import (
     report_unseen,
     server_parameters,
@@ -24,7 +26,6 @@ from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.postgres import take_parameters
 from outlast.plugins.postgres.importers.synchronous import take_sync
-from outlast.plugins.postgres.importers.walk import switch
 
 _NAME: Final = re.compile(r"pg[_-]?auto[_-]?(failover|ctl)|pgaf|autoctl_node", re.IGNORECASE)
 _CREATE: Final = r"pg_autoctl[ \t]+create[ \t]+(monitor|postgres|coordinator|worker)"

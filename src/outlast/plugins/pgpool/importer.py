@@ -12,11 +12,12 @@ from typing import Final
 from outlast.config.importers.assignments import Assignment
 from outlast.config.importers.base import Action, At, Source, is_secret, shown
 from outlast.plugins._deployment.formats.hba import REPLICATION
+from outlast.plugins._deployment.releases import version_in
 from outlast.plugins.pgpool._backend_numbers import renumbered_name, renumbered_value
 from outlast.plugins.pgpool.defaults import PGPOOL
 from outlast.plugins.pgpool.refusals import BACKEND_FLAGS, refusals
 from outlast.plugins.postgres.importers._records import NeededLogin
-from outlast.plugins.postgres.importers.conf_file import read_conf, version_in
+from outlast.plugins.postgres.importers.conf_file import read_conf
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.listed_nodes import ListedServer, listed_nodes
 from outlast.plugins.postgres.importers.postgres import take_version

@@ -47,16 +47,16 @@ from outlast.plugins.postgres.importers.draft_state import DraftNode as DraftNod
 from outlast.plugins.postgres.importers.evidence import Fact as Fact
 from outlast.plugins.postgres.importers.evidence import Precedence as Precedence
 from outlast.plugins.postgres.importers.conf_file import read_conf as read_conf
-from outlast.plugins.postgres.importers.conf_file import connection_options as connection_options
-from outlast.plugins.postgres.importers.conf_file import version_in as version_in
+from outlast.plugins._deployment.formats.values import connection_options as connection_options
+from outlast.plugins._deployment.releases import version_in as version_in
 from outlast.plugins.postgres.importers.postgres import take_version as take_version
 from outlast.plugins.postgres.importers.postgresql_conf import IN_POSTGRESQL_CONF as IN_POSTGRESQL_CONF
 from outlast.plugins.postgres.importers._harmless import is_harmless_key as is_harmless_key
-from outlast.plugins.postgres.importers._topology import machine_of as machine_of
+from outlast.plugins._deployment.formats.addresses import machine_of as machine_of
 
 ## Edit files
 from outlast.plugins.postgres.editing.editor import ConfigEditor as ConfigEditor
-from outlast.plugins.postgres.editing.editor import NotEditableError as NotEditableError
+from outlast.plugins._deployment.formats.errors import NotEditableError as NotEditableError
 from outlast.plugins.postgres.editing.editor import SettingsChange as SettingsChange
 from outlast.plugins.postgres.editing.editor import Texts as Texts
 from outlast.plugins.postgres.editing.editor import conf_value as conf_value

@@ -9,8 +9,9 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
+from outlast.plugins.compose.importer._roles import MANAGED, ContainerRole
 from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.readers import MANAGED, ContainerCluster, ContainerRole
+from outlast.plugins.compose.importer.readers import ContainerCluster
 from outlast.plugins.compose.importer.server_settings import take_server_settings
 from outlast.plugins.compose.importer.variables import Text
 from outlast.plugins.postgres import sdk as pg

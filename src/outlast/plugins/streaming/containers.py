@@ -11,10 +11,11 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from outlast.config.importers.base import At
+from outlast.plugins.compose.importer._roles import ContainerRole
 from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.long_form import as_mapping
 from outlast.plugins.compose.importer.purpose import SERVER, purpose_of
-from outlast.plugins.compose.importer.readers import CONTAINER_READERS, ContainerCluster, ContainerRole
+from outlast.plugins.compose.importer.readers import CONTAINER_READERS, ContainerCluster
 from outlast.plugins.compose.importer.server_settings import take_server_settings
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact

@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import Final
 
 from outlast.config.importers.base import At, shown
+from outlast.plugins._deployment.formats.values import switch
 from outlast.plugins.postgres.importers import bitnami_values as bitnami
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, ChartImporter, Values, keys_of
@@ -20,7 +21,7 @@ from outlast.plugins.postgres.importers.kubernetes import (
     warn_of_replica,
     whole_number,
 )
-from outlast.plugins.postgres.importers.walk import Walk, switch
+from outlast.plugins.postgres.importers.walk import Walk
 
 _OWN_KEYS: Final = {"postgresqlUsername", "postgresqlPassword", "postgresqlDatabase", "postgresqlDataDir"}
 

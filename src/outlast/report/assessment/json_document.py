@@ -5,8 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from outlast.history.assessment import Assessment
-from outlast.history.documents import document_of
-from outlast.history.history import JSON
+from outlast.history.documents import JSON, document_of
 from outlast.report.assessment.findings import by_severity
 from outlast.report.assessment.summary import answer
 

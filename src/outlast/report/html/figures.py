@@ -8,7 +8,8 @@ from typing import Final
 
 from outlast.checkers.availability.outage import Gap
 from outlast.checkers.durability.writes import seconds_in
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.history.wording import percent_beside, rounded_seconds
 from outlast.report._figures import AVAILABILITY_OF, UNTIL_PROMOTED
 from outlast.report._program import unobserved_failures

@@ -8,7 +8,8 @@ import numpy as np
 
 from outlast.checkers.durability.lost_cause import CAUSES, LostCause
 from outlast.checkers.durability.writes import details_of, missing_writes, seconds_in
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.history.op import I64, NEVER, Outcome
 from outlast.units import format_lsn
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.history.wording import rounded_seconds
 from outlast.report.html.compare import StoredRun, comparison_values
 from outlast.report.html.page import clock_words, render

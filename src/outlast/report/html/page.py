@@ -24,7 +24,8 @@ from outlast.checkers.durability.split_brain import two_writers
 from outlast.checkers.durability.writes import seconds_in
 from outlast.history._config_folder import configuration_folder
 from outlast.history._lab_differences import described
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.history.store import RunDocument
 from outlast.history.wording import joined, percent_beside, plural, seconds_beside
 from outlast.report.findings import CheckResult

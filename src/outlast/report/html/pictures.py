@@ -10,7 +10,8 @@ from typing import Final
 import numpy as np
 
 from outlast.checkers.values import value_of
-from outlast.history.history import JSON, History
+from outlast.history.documents import JSON
+from outlast.history.history import History
 from outlast.history.op import NEVER, Ops, Outcome
 from outlast.report.html.axes import seconds_words
 from outlast.report.html.losses import LossGroup

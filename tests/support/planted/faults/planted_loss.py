@@ -4,7 +4,7 @@ import random
 from collections.abc import Mapping
 
 from outlast.faults.base import Effect, Injection
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.postgres.faults.sql_fault import SqlFault
 from outlast.systems.base import Cluster, HasServers
 

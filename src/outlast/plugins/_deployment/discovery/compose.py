@@ -19,8 +19,7 @@ from outlast.plugins._deployment.formats.settings import FileSetting
 from outlast.plugins.compose.importer.compose_files import load_project
 from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.long_form import Tree, as_list, as_mapping
-from outlast.plugins.compose.importer.purpose import SERVER
-from outlast.plugins.compose.importer.selection import Classified, classify
+from outlast.plugins.compose.importer.purpose import SERVER, Classified, classify
 from outlast.plugins.compose.importer.variables import Text
 
 _SUPPORTING: Final = ("haproxy", "pgbouncer", *STORE_KINDS)

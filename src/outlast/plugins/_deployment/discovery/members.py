@@ -11,13 +11,13 @@ from typing import Any, Final, NamedTuple
 from outlast.errors import ConfigError
 from outlast.plugins._deployment.discovery.file_names import without_numbers
 from outlast.plugins._deployment.discovery.files import FoundFile
+from outlast.plugins._deployment.formats.addresses import WILDCARDS, host_and_port, machine_of
 from outlast.plugins._deployment.formats.conf import conf_values
 from outlast.plugins._deployment.formats.patroni import read_local_settings, variable_settings
 from outlast.plugins._deployment.formats.settings import FileSetting
+from outlast.plugins._deployment.formats.values import connection_options, words_of
+from outlast.plugins._deployment.releases import version_in
 from outlast.plugins._deployment.settings import dig
-from outlast.plugins.postgres.importers._topology import WILDCARDS, machine_of
-from outlast.plugins.postgres.importers.conf_file import connection_options, version_in
-from outlast.plugins.postgres.importers.draft import host_and_port, words_of
 
 _STORE_SECTIONS: Final = {
     "consul": "consul",

@@ -13,12 +13,12 @@ from outlast.plugins._deployment.facts.model import ManagerFact, QuorumFact
 from outlast.plugins._deployment.facts.services import LiveHost, LiveService
 from outlast.plugins._deployment.formats.etcd import SWITCHES, is_configuration_file, variable_name
 from outlast.plugins._deployment.formats.options import parse_flags
+from outlast.plugins._deployment.formats.values import connection_options
 from outlast.plugins._deployment.model.etcd import member_in
 from outlast.plugins._deployment.model.patroni_dynamic import PatroniDynamicConfig
 from outlast.plugins._deployment.patroni_values import tag_barring_promotion
 from outlast.plugins._deployment.remote import printable
 from outlast.plugins._deployment.settings import dig
-from outlast.plugins.postgres.importers.conf_file import connection_options
 
 _PATRONI: Final = r"""
 for page in patroni cluster config; do record page $page; get "$1/$page" "$2" "$3"; done

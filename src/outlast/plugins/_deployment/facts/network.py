@@ -14,12 +14,12 @@ from outlast.plugins._deployment.facts.clients import psql
 from outlast.plugins._deployment.facts.managers import PeerLogin, etcd_option
 from outlast.plugins._deployment.facts.model import ConnectionFact, ListenerFact, LoginFact
 from outlast.plugins._deployment.facts.services import LiveHost, LiveService
+from outlast.plugins._deployment.formats.addresses import host_and_port
 from outlast.plugins._deployment.formats.etcd import parse_peers
 from outlast.plugins._deployment.model.conf_files import settings_from
 from outlast.plugins._deployment.model.pgpool import PgpoolInstance
 from outlast.plugins._deployment.model.zookeeper import server_in
 from outlast.plugins._deployment.remote import ask, printable
-from outlast.plugins.postgres.importers.draft import host_and_port
 
 _CONNECT: Final = r"""
 command -v bash >/dev/null && command -v timeout >/dev/null || { record fact unable; set --; }

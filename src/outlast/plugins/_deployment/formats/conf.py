@@ -38,6 +38,7 @@ _PGPOOL_TOKEN: Final = re.compile(
 _ESCAPE: Final = re.compile(r"''|\\([0-7]{1,3}|.)")
 _PLACEHOLDER: Final = re.compile(r"[$<{]|@\w+@|__\w+__|%\w{2,}%")
 _CONTROLS: Final = {"b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t"}
+AUTO_CONF: Final = "postgresql.auto.conf"
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 
+from outlast.plugins._deployment.formats.errors import NotEditableError
 from outlast.plugins._deployment.formats.hba import HbaRule, parse_rule
 from outlast.plugins._deployment.formats.settings import Edit, FileSetting
-from outlast.plugins.postgres.editing.editor import NotEditableError
 
 
 def insert_rule(before: FileSetting, rule: HbaRule) -> Edit:

@@ -19,8 +19,8 @@ from pydantic import JsonValue
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Source
 from outlast.errors import ConfigError
+from outlast.plugins._deployment.formats.errors import NotEditableError
 from outlast.plugins._deployment.formats.yaml_editing import with_values
-from outlast.plugins.postgres.editing.editor import NotEditableError
 
 MANIFEST_BYTES_MAX: Final = 64 << 20
 """The size limit for a manifest, in bytes. It is large because a rendered chart's CRDs take several megabytes."""

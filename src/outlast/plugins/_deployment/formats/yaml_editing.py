@@ -25,7 +25,7 @@ from ruamel.yaml.events import (
 )
 
 from outlast.config.formats.base import Path
-from outlast.plugins.postgres.editing.editor import NotEditableError
+from outlast.plugins._deployment.formats.errors import NotEditableError
 
 _PLAIN: Final = re.compile(r"[A-Za-z_/][\w./=-]*|\d+[A-Za-z]{1,3}")
 _NOT_TEXT: Final = ("on", "off", "yes", "no", "y", "n", "true", "false", "null")

@@ -11,6 +11,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
+from outlast.config.importers.base import Source
+from outlast.errors import ConfigError
 from outlast.plugins._deployment.discovery.unreviewable.result import Unreviewable
 from outlast.plugins._deployment.formats.settings import FileSetting
 from outlast.plugins._deployment.hosts import HostFile, Stack
@@ -41,7 +43,6 @@ from outlast.plugins._deployment.model.stores import StoreProcesses
 from outlast.plugins._deployment.model.vip_manager import VipManager, vip_manager_of
 from outlast.plugins._deployment.operators.cluster import OperatedCluster
 from outlast.plugins._deployment.services import STORES, HostService, services_of
-from outlast.sdk import ConfigError, Source
 
 
 @dataclass(eq=False)

@@ -27,9 +27,8 @@ from outlast.plugins._deployment.model.patroni_dynamic import (
 )
 from outlast.plugins._deployment.model.patroni_local import DEFAULT_WATCHDOG, PatroniLocalConfig
 from outlast.plugins._deployment.model.servers import ServerFiles, major_version, patroni_server_files
-from outlast.plugins._deployment.releases import version_key
+from outlast.plugins._deployment.releases import version_in, version_key
 from outlast.plugins._deployment.services import HostService
-from outlast.plugins.postgres.importers.conf_file import version_in
 
 _PACKAGE_PATH: Final = re.compile(r"/(?:postgresql/|pgsql[-/])\d+\b")
 """Matches the version in Debian's and PGDG's paths. It skips /data/pg12, where 12 may be a node's number."""

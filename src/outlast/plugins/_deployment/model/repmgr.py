@@ -10,6 +10,7 @@ from pathlib import PurePosixPath
 from typing import Final
 
 from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
+from outlast.plugins._deployment.formats.values import connection_options
 from outlast.plugins._deployment.model.addresses import AddressBook
 from outlast.plugins._deployment.model.conf_files import read_settings, settings_from
 from outlast.plugins._deployment.model.nodes import DatabaseNode
@@ -17,7 +18,6 @@ from outlast.plugins._deployment.model.repmgr_values import keyword_meant
 from outlast.plugins._deployment.model.servers import ServerFiles, major_version
 from outlast.plugins._deployment.releases import is_older
 from outlast.plugins._deployment.services import HostService
-from outlast.plugins.postgres.importers.conf_file import connection_options
 
 DEFAULTS: Final = {
     "failover": "manual",

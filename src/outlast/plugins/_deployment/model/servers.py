@@ -14,9 +14,8 @@ from outlast.plugins._deployment.formats.hba import hba_lines, include_of
 from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
 from outlast.plugins._deployment.hosts import StackHost
 from outlast.plugins._deployment.model.conf_files import read_settings, syntax_errors
-from outlast.plugins._deployment.releases import version_key
+from outlast.plugins._deployment.releases import version_in, version_key
 from outlast.plugins._deployment.services import HostService
-from outlast.plugins.postgres.importers.conf_file import version_in
 
 SEED_DIRECTORY: Final = "/etc/outlast/data"
 """The directory on a lab host for the user's files that belong in Patroni's data directory.

@@ -10,7 +10,8 @@ import socket
 import struct
 from typing import Final
 
-DOCKER_DNS: Final = "127.0.0.11"
+from outlast.plugins._deployment.formats.addresses import DOCKER_DNS
+
 _HEADER_BYTES: Final = 12
 _FOUND, _NO_SUCH_NAME = 0x8580, 0x8583
 

@@ -12,6 +12,7 @@ from ipaddress import IPv4Interface
 from pathlib import PurePosixPath
 from typing import Final
 
+from outlast.errors import ConfigError
 from outlast.plugins._deployment import repmgrd_script
 from outlast.plugins._deployment.commands import code_of
 from outlast.plugins._deployment.discovery.loose_cluster import LooseCluster
@@ -25,7 +26,6 @@ from outlast.plugins._stack.loose.proxies import backends, learn_addresses, plac
 from outlast.plugins._stack.loose.servers import place_backends, place_repmgr
 from outlast.plugins._stack.loose.site import LooseSite
 from outlast.plugins._stack.versions.listing import is_version_listing, note_unlisted_patroni, read_versions
-from outlast.sdk import ConfigError
 
 _MANAGERS: Final = {"patroni": place_patroni, "repmgr": place_repmgr, "pgpool": place_backends}
 

@@ -13,10 +13,10 @@ from typing import Final
 
 from outlast.plugins._deployment.commands import code_of
 from outlast.plugins._deployment.discovery.compose import with_implied_build
+from outlast.plugins._deployment.formats.addresses import ADDRESS, DOCKER_DNS
 from outlast.plugins._deployment.formats.units import split
+from outlast.plugins._deployment.formats.values import words_of
 from outlast.plugins._deployment.hosts import HostFile, PlacementLimitError, StackHost
-from outlast.plugins._stack.gaps import ADDRESS
-from outlast.plugins._stack.guest.dns import DOCKER_DNS
 from outlast.plugins._stack.loose.files import TRANSLATE, LooseFile
 from outlast.plugins._stack.loose.site import LooseSite, enable
 from outlast.plugins._stack.loose.stores import supply_store
@@ -25,9 +25,7 @@ from outlast.plugins.compose.importer._passwords import real_passwords
 from outlast.plugins.compose.importer.compose_files import load_project
 from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.long_form import Tree, as_list, as_mapping
-from outlast.plugins.compose.importer.purpose import SERVER
-from outlast.plugins.compose.importer.selection import Classified, classify
-from outlast.plugins.postgres.importers.draft import words_of
+from outlast.plugins.compose.importer.purpose import SERVER, Classified, classify
 
 _START: Final = "/etc/outlast/container.sh"
 _VARIABLES: Final = "/etc/outlast/container.env"

@@ -10,7 +10,9 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Final
 
+from outlast.config.importers.base import Source
 from outlast.config.snapshot import ACTIVE_SNAPSHOT
+from outlast.errors import ConfigError
 from outlast.plugins._deployment.commands import code_of
 from outlast.plugins._deployment.discovery.files import TOO_LARGE, content_problem
 from outlast.plugins._deployment.discovery.loose_cluster import LooseCluster
@@ -25,7 +27,6 @@ from outlast.plugins._deployment.model.repmgr import RepmgrNode
 from outlast.plugins._deployment.services import HostService, services_of
 from outlast.plugins._stack.directory import BYTES_MAX, read_file
 from outlast.plugins._stack.patches import created_files
-from outlast.sdk import ConfigError, Source
 
 PRESET: Final = "/etc/systemd/system-preset/50-outlast.preset"
 TRANSLATE: Final = "'outlast import FILES --out cluster.yaml' translates such files to a cluster file"

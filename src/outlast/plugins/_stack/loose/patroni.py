@@ -9,6 +9,7 @@ from pathlib import PurePosixPath
 from typing import Final
 
 from outlast.plugins._deployment.discovery.kinds import PATRONI_FRAGMENT
+from outlast.plugins._deployment.formats.errors import NotEditableError
 from outlast.plugins._deployment.formats.settings import FileSettings
 from outlast.plugins._deployment.formats.units import load_unit
 from outlast.plugins._deployment.formats.yaml import read_yaml
@@ -23,7 +24,6 @@ from outlast.plugins._stack.loose.proxies import backends
 from outlast.plugins._stack.loose.site import OPEN_RULES, LooseSite, extend_unit, remote, swapped
 from outlast.plugins._stack.loose.stores import hosts_in, members, place_store, store_of
 from outlast.plugins._stack.passwords import RANDOM_PASSWORD
-from outlast.plugins.postgres.editing.editor import NotEditableError
 
 _INITDB: Final = "/etc/outlast/initdb.sh"
 _DIRECTORY: Final = "/etc/patroni/patroni.d"

@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from outlast.plugins._deployment.formats.addresses import ADDRESS
 from outlast.plugins._deployment.formats.conf import parse_conf
 from outlast.plugins._deployment.formats.pgbouncer import with_last_general_setting
 from outlast.plugins._deployment.formats.yaml_editing import with_values
@@ -13,7 +14,6 @@ from outlast.plugins._deployment.hosts import StackHost
 from outlast.plugins._deployment.model.keepalived import VrrpInstance, keepalived_in
 from outlast.plugins._deployment.model.pgbouncer import pgbouncer_in
 from outlast.plugins._deployment.services import with_units
-from outlast.plugins._stack.gaps import ADDRESS
 from outlast.plugins._stack.loose.files import LooseFile
 from outlast.plugins._stack.loose.haproxy import mark_parts, place_parts, ports_of, server_lists
 from outlast.plugins._stack.loose.site import LooseSite, remote, swapped

@@ -8,11 +8,11 @@ from shlex import join
 
 from outlast.plugins._deployment.formats.conf import parse_conf, with_assignment
 from outlast.plugins._deployment.hosts import FIRST_BOOT, StackHost
+from outlast.plugins._deployment.releases import version_in
 from outlast.plugins._deployment.services import start_by_hand, start_mode
 from outlast.plugins._stack.loose.files import LooseFile
 from outlast.plugins._stack.loose.proxies import backends
 from outlast.plugins._stack.loose.site import OPEN_RULES, LooseSite, remote, swapped
-from outlast.plugins.postgres.importers.conf_file import version_in
 
 
 def place_repmgr(site: LooseSite) -> None:

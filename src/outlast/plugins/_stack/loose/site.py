@@ -16,11 +16,10 @@ from typing import Final, NamedTuple
 
 from outlast.plugins._deployment.commands import significant_lines
 from outlast.plugins._deployment.discovery.kinds import PATRONI_FRAGMENT
+from outlast.plugins._deployment.formats.addresses import ADDRESS, WILDCARDS, in_other_domains, machine_of
 from outlast.plugins._deployment.formats.hba import REPLICATION, HbaRule, embedded_rules, without_rules
 from outlast.plugins._deployment.hosts import CLIENT, HostFile, Stack, StackHost
-from outlast.plugins._stack.gaps import ADDRESS
 from outlast.plugins._stack.loose.files import PRESET, TRANSLATE, LooseFile
-from outlast.plugins.postgres.importers._topology import WILDCARDS, in_other_domains, machine_of
 
 HOSTS_MAX: Final = 32
 OPEN_RULES: Final = "local all all trust\nhost all all all md5\nhost replication all all md5\n"

@@ -10,8 +10,10 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
+from outlast.plugins._deployment.formats.addresses import host_and_port, is_address
 from outlast.plugins._deployment.formats.consul import with_texts
 from outlast.plugins._deployment.formats.etcd import is_configuration_file, legible_options, with_options
+from outlast.plugins._deployment.formats.values import words_of
 from outlast.plugins._deployment.hosts import HostFile, StackHost
 from outlast.plugins._deployment.model.consul import agent_in
 from outlast.plugins._deployment.model.etcd import EtcdMember, latest_list, member_in
@@ -19,7 +21,6 @@ from outlast.plugins._deployment.model.patroni_local import DCS_PORTS, DcsEndpoi
 from outlast.plugins._deployment.model.zookeeper import server_in
 from outlast.plugins._stack.loose.files import LooseFile
 from outlast.plugins._stack.loose.site import LooseSite, extend_unit, remote, swapped
-from outlast.plugins.postgres.importers.draft import host_and_port, is_address, words_of
 
 _PATHS: Final = {
     "etcd": "/etc/default/etcd",

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from outlast.errors import ConfigError
 from outlast.history._review import FileReviews, ReviewedCluster, ReviewItem
 from outlast.plugins._deployment._rules.reading import NO_MANAGER, UNREADABLE_FILE, check_rendered, check_used
 from outlast.plugins._deployment._rules.shared import SYNTAX
@@ -24,11 +25,10 @@ from outlast.plugins._deployment.review.rule import Problem
 from outlast.plugins._stack.clusters import UserCluster, UserClusters, check_live_settings, find_clusters
 from outlast.plugins._stack.facts import delays
 from outlast.plugins._stack.next_steps import unreviewable_beside
-from outlast.plugins._stack.observed import review_facts
 from outlast.plugins._stack.patches import patched
 from outlast.plugins._stack.review.neighbours import neighbours_of
+from outlast.plugins._stack.review.observed import review_facts
 from outlast.plugins._stack.review.reading import read_deployment, read_stray
-from outlast.sdk import ConfigError
 
 _SEVERITIES: Final = ("error", "warning", "note")
 _UNMATCHED: Final = "not matched to any cluster that the review found"

@@ -7,11 +7,12 @@ from collections.abc import Collection, Mapping, Sequence
 from pydantic import JsonValue
 
 from outlast.config.formats.base import Path
+from outlast.config.importers.base import Source
+from outlast.errors import ConfigError
 from outlast.history._review import ReviewItem
 from outlast.plugins._deployment.formats.settings import ResourceEdit
 from outlast.plugins._deployment.operators.finding import manifests_in
 from outlast.plugins._stack.review.findings import findings_in_manifest, review_order
-from outlast.sdk import ConfigError, Source
 
 
 def review_manifest(

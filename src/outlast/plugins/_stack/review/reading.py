@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from typing import Final
 
+from outlast.errors import ConfigError
 from outlast.plugins._deployment.discovery.files import FoundFile
 from outlast.plugins._deployment.discovery.kinds import PATRONI_FRAGMENT
 from outlast.plugins._deployment.discovery.loose_cluster import LooseCluster
@@ -16,7 +17,6 @@ from outlast.plugins._deployment.model.etcd import members_in
 from outlast.plugins._deployment.services import HostService, running, supply_units
 from outlast.plugins._stack.clusters import UserCluster
 from outlast.plugins._stack.loose.files import LooseFile, gather
-from outlast.sdk import ConfigError
 
 _PROGRAMS: Final = {"repmgr": "repmgrd", "postgresql": "postgres"}
 """The program that reads each file format, for the formats that are not named after their program."""

@@ -14,6 +14,8 @@ from typing import Final
 
 from pydantic import JsonValue
 
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import UnavailableError
 from outlast.history._lab_differences import LabDifference
 from outlast.plugins._deployment.hosts import Stack, StackHost
 from outlast.plugins._deployment.releases import is_older, version_key, version_number
@@ -34,7 +36,6 @@ from outlast.plugins._stack.versions.postgres_features import substitute_feature
 from outlast.plugins.postgres.builds.fetch_consent import may_fetch
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.report.postgresql_version import RAN
-from outlast.sdk import ClusterSpec, UnavailableError
 from outlast.systems.builds import own_program
 from outlast.systems.programs import printed_by
 

@@ -20,7 +20,7 @@ from outlast.plugins._deployment.patroni_releases import (
 )
 from outlast.plugins._deployment.releases import is_older
 from outlast.plugins._deployment.services import HostService
-from outlast.sdk import Remedy
+from outlast.systems.assessment import Remedy
 
 
 def changed_settings(stack: Stack, patroni: HostService, version: str, other: str) -> Iterator[str]:

@@ -9,10 +9,11 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from outlast.config.cluster import ClusterSpec
 from outlast.plugins._deployment.hosts import Stack
 from outlast.plugins._deployment.releases import is_older
 from outlast.plugins._stack.versions.patroni_builds import bundled_patroni
-from outlast.sdk import ClusterSpec, Remedy
+from outlast.systems.assessment import Remedy
 
 UPGRADE_KEY: Final = "upgrade.patroni"
 _LISTED: Final = re.compile(rb"(?im)^([ \t]*[^#\s]\S*[ \t]+patroni:)[^\r\n]*")

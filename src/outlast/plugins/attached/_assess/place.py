@@ -25,7 +25,6 @@ from outlast.history.assessment import Assessment, UntestedItem
 from outlast.plugins._stack.failures import StackFailures
 from outlast.plugins._stack.reader import stack_of
 from outlast.plugins._stack.section import SYSTEM, facts_of
-from outlast.plugins._stack.subject import AssessedCluster
 from outlast.plugins._stack.versions.choice import stated_versions
 from outlast.plugins.attached._assess.drills import for_attached, harshness, is_about_one_host, on_lab
 from outlast.plugins.attached._assess.health import healthy_primary
@@ -33,6 +32,7 @@ from outlast.plugins.attached._host_facts import NodeHosts
 from outlast.plugins.attached._refusals import DrillRefusal, RefusalKind, drill_refusal
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.spec import AttachedSpec
+from outlast.plugins.postgres.importers._assessed_cluster import AssessedCluster
 from outlast.report.run_report import RunReport
 from outlast.run.drill import run_drill
 from outlast.run.prepare import plan_drill, prepare_drill

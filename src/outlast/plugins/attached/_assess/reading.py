@@ -23,14 +23,15 @@ from outlast.plugins._stack.client_path import entry_addresses
 from outlast.plugins._stack.collect.output import collect_hosts
 from outlast.plugins._stack.entry import virtual_addresses
 from outlast.plugins._stack.fixes import changes_of
-from outlast.plugins._stack.observed import COLLECT_AGAIN
 from outlast.plugins._stack.patches import relative_name
 from outlast.plugins._stack.reader import describe, stack_of
+from outlast.plugins._stack.review.observed import COLLECT_AGAIN
 from outlast.plugins._stack.section import SYSTEM, facts_of
-from outlast.plugins._stack.subject import AssessedCluster, read_subject
+from outlast.plugins._stack.subject import read_subject
 from outlast.plugins.attached._assess.place import PlaceRequest
 from outlast.plugins.attached._ssh.discovery import refresh_shared
 from outlast.plugins.attached.spec import AttachedSpec
+from outlast.plugins.postgres.importers._assessed_cluster import AssessedCluster
 from outlast.systems.registry import system
 
 _HOSTS: Final = "hosts"

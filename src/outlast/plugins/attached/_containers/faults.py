@@ -12,7 +12,8 @@ from typing import Final, cast
 from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, End, Fault, Injection, number, of_target
 from outlast.faults.process.process_signal import MANAGER, SERVER
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.hosts.attached import remote_agent
 from outlast.net import nft
 from outlast.net.base import Rule

@@ -7,7 +7,8 @@ from typing import Final
 
 from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, End, Injection
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.plugins._stack.service_faults import DRAIN_S
 from outlast.plugins.attached._refusals import program_of, shared_refusal
 from outlast.plugins.attached.faults.steps import MachineAction, SteppedFault, actions_of

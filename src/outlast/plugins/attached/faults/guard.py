@@ -15,7 +15,8 @@ from typing import Final
 from outlast.config.target_lists import split_targets
 from outlast.errors import ConfigError, HostError, UnavailableError
 from outlast.faults.base import Effect, End, Fault, Injection
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.plugins.attached._candidates import NoCandidateError, find_candidates, has_known_error
 from outlast.plugins.attached._failover_obstacles import observe_once
 from outlast.plugins.attached._refusals import (

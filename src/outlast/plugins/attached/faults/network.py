@@ -19,7 +19,7 @@ from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, Injection
 from outlast.faults.network.link_fault import around, far_ends, ports_of
 from outlast.faults.network.net_partition import Hosts, partition
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.hosts.attached._network_use import NetworkUse
 from outlast.hosts.attached.transport import CarriedAgent
 from outlast.net.base import CUT, Packets, Rule

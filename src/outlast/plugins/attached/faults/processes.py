@@ -8,7 +8,8 @@ from typing import Final
 from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, End, Injection
 from outlast.faults.process.process_signal import MANAGER, SERVER
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.hosts.attached.remote_agent import Step
 from outlast.hosts.attached.transport import DOCKER
 from outlast.plugins.attached._refusals import program_of

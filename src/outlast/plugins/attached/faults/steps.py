@@ -17,7 +17,8 @@ from typing import Any, cast
 from outlast.clock import now_ns
 from outlast.errors import HostError
 from outlast.faults.base import End, Fault, Injection
-from outlast.history.history import JSON, Ending, Said
+from outlast.history.documents import JSON
+from outlast.history.history import Ending, Said
 from outlast.hosts.attached.remote_agent import Step
 from outlast.net.netlink import NetlinkMessage, encode_batch
 from outlast.net.ruleset import remove_table

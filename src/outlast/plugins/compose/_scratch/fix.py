@@ -12,6 +12,7 @@ from outlast.config import ClusterSpec
 from outlast.config.importers.base import Source
 from outlast.errors import UnavailableError
 from outlast.history.assessment import ConfigChange
+from outlast.plugins._deployment.formats.errors import NotEditableError
 from outlast.plugins._deployment.formats.yaml import read_yaml
 from outlast.plugins._deployment.formats.yaml_editing import with_values
 from outlast.plugins._deployment.hosts import LIVE_SETTINGS, VERSIONS_FILE
@@ -29,7 +30,6 @@ from outlast.plugins.compose._scratch.tracing import LineEdits, ProjectSources
 from outlast.plugins.compose.importer.long_form import as_mapping
 from outlast.plugins.postgres.editing._caveats import NEED_RESTART
 from outlast.plugins.postgres.editing.diff import unified_diff
-from outlast.plugins.postgres.editing.editor import NotEditableError
 
 _REDEPLOY: Final = (
     "(untested) Check that the data is on volumes. "

@@ -18,7 +18,6 @@ from outlast.history.assessment import Assessment, ConfigChange, TriedRemedy
 from outlast.plugins._stack.fixes import with_fix
 from outlast.plugins._stack.patches import relative_name
 from outlast.plugins._stack.section import facts_of
-from outlast.plugins._stack.subject import AssessedCluster
 from outlast.plugins.attached._assess.place import AttachedPlace, PlaceRequest
 from outlast.plugins.attached._containers.faults import CONTAINER_FAULTS
 from outlast.plugins.attached.guarded import AttachedCluster
@@ -30,6 +29,7 @@ from outlast.plugins.compose._scratch.project import ScratchProject
 from outlast.plugins.compose._scratch.review import in_project
 from outlast.plugins.compose._scratch.rollout import Rollout, container_labels, plan_rollout
 from outlast.plugins.compose._scratch.tracing import ProjectSources
+from outlast.plugins.postgres.importers._assessed_cluster import AssessedCluster
 from outlast.systems.assessment import FailureMode
 
 _ENTRY: Final = "stack.entry="

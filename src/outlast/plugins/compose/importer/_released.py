@@ -14,7 +14,9 @@ from outlast.config.document import Document, read_text
 from outlast.config.formats.env import parse_env
 from outlast.config.importers.base import At, Source, is_secret
 from outlast.errors import ConfigError
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name, host_and_port, words_of
+from outlast.plugins._deployment.formats.addresses import host_and_port
+from outlast.plugins._deployment.formats.values import words_of
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name
 from outlast.plugins.postgres.importers.postgres import take_parameters, take_version, why_no_user
 
 _ETCD_HOSTS: Final = (

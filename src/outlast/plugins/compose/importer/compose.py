@@ -14,20 +14,23 @@ from typing import Final
 
 from outlast.config.importers.base import Action, At, Source, is_secret, shown
 from outlast.errors import ConfigError
+from outlast.plugins._deployment.formats.addresses import is_address
+from outlast.plugins._deployment.formats.values import words_of
+from outlast.plugins.compose.importer._roles import MANAGED
 from outlast.plugins.compose.importer.compose_environment import take_database, take_image_version
 from outlast.plugins.compose.importer.compose_files import LoadedProject, load_project
 from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.long_form import as_list, as_mapping
-from outlast.plugins.compose.importer.purpose import JOB, OTHER, SERVER
-from outlast.plugins.compose.importer.readers import CONTAINER_READERS, MANAGED, ContainerCluster
-from outlast.plugins.compose.importer.selection import Classified, classify, select_cluster
+from outlast.plugins.compose.importer.purpose import JOB, OTHER, SERVER, Classified, classify
+from outlast.plugins.compose.importer.readers import CONTAINER_READERS, ContainerCluster
+from outlast.plugins.compose.importer.selection import select_cluster
 from outlast.plugins.compose.importer.services import PROXIES, SERVICES, take_node_ports, take_service
 from outlast.plugins.compose.importer.shell import runs
 from outlast.plugins.compose.importer.sync_mentions import warn_of_sync_mentions
 from outlast.plugins.compose.importer.variables import Text
 from outlast.plugins.compose.importer.version_1 import is_project
 from outlast.plugins.postgres.importers._harmless import is_password
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name, is_address, words_of
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name
 from outlast.plugins.postgres.importers.evidence import Precedence
 
 _TOP_LEVEL: Final = re.compile(

@@ -7,12 +7,13 @@ scripts, the volumes and variables, and finally the service's name.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from typing import Final
 
+from outlast.plugins.compose.importer._roles import CONTAINER_RECOGNISERS, MANAGED, ContainerRole
 from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.long_form import as_mapping
-from outlast.plugins.compose.importer.readers import MANAGED, ContainerRole
 from outlast.plugins.compose.importer.shell import runs
 
 SERVER: Final = "server"
@@ -208,3 +209,34 @@ def _by_circumstance(
         return SERVER if looks_like_one or has_variables or is_managed or is_built_on_it else OTHER
     is_unseen = container.stage is None and (is_managed or container.build or not container.image)
     return SERVER if is_unseen and looks_like_one and (has_variables or is_managed) else OTHER
+
+
+@dataclass(frozen=True, slots=True)
+class Classified:
+    """A container with its purpose. A server also has a system, and a role in it."""
+
+    container: Container
+    purpose: str
+    system: str
+    role: ContainerRole
+
+
+def classify(containers: Sequence[Container]) -> list[Classified]:
+    """Classify each container.
+
+    Each supported system, such as Patroni, has a reader that looks for signs of that system in a container. The
+    reader with the strongest evidence decides the container's system and role.
+    """
+    readers = CONTAINER_RECOGNISERS.items()
+    members = []
+    for container in containers:
+        roles = [(name, role) for name, reader in readers if (role := reader.role(container, containers))]
+        system, role = max(
+            roles, key=lambda entry: entry[1].strength, default=("", ContainerRole(0, container.at))
+        )
+        members.append(
+            Classified(
+                container, purpose_of(container, role, [reader.starts for _, reader in readers]), system, role
+            )
+        )
+    return members

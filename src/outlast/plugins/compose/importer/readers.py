@@ -2,43 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Final, Protocol
 
-from outlast.config.importers.base import At
+from outlast.plugins.compose.importer._roles import ContainerRecogniser
 from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode
 from outlast.registry import Registry
-
-MANAGED: Final = 8
-"""A container whose ``ContainerRole.strength`` is at least this value is taken to run a cluster manager.
-
-It then counts as a cluster even if it is the only node.
-"""
-
-
-@dataclass(frozen=True, slots=True)
-class ContainerRole:
-    """A container's role under one cluster manager.
-
-    Attributes:
-        strength: How good the evidence for this role is (see ``MANAGED``). If several
-            managers recognise a container, the role with the highest strength is used.
-        at: The location of the evidence.
-        kind: ``node``, or the kind of a service such as ``monitor``.
-        cluster: A name that distinguishes the container's cluster from others with the same manager, or "" if the
-            files give no such name.
-        name: The node's name, if it differs from the service's name.
-        excluded: Why the container is left out of the lab, or "" if it is included.
-    """
-
-    strength: int
-    at: At
-    kind: str = "node"
-    cluster: str = ""
-    name: str = ""
-    excluded: str = ""
 
 
 @dataclass(slots=True)
@@ -60,20 +30,11 @@ class ContainerCluster:
         return next(primaries, next(iter(self.nodes)))
 
 
-class ContainerReader(Protocol):
+class ContainerReader(ContainerRecogniser, Protocol):
     """Recognises and reads the Compose containers of one cluster manager.
 
     A plugin registers its reader under ``containers``, keyed by the name of the manager's system.
     """
-
-    @property
-    def starts(self) -> str:
-        """A regular expression for the commands that start a server of this system."""
-        ...
-
-    def role(self, container: Container, project: Sequence[Container]) -> ContainerRole | None:
-        """Return the role of a container that is assumed to be a server, or None if nothing suggests this manager."""
-        ...
 
     def read(self, cluster: ContainerCluster, draft: Draft) -> None:
         """Import the containers' settings into ``draft``, the cluster description that is being built.

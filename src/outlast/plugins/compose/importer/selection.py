@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Final
 
 from outlast.config.importers.base import shown
-from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.purpose import SERVER, purpose_of
-from outlast.plugins.compose.importer.readers import CONTAINER_READERS, MANAGED, ContainerRole
+from outlast.plugins.compose.importer._roles import MANAGED
+from outlast.plugins.compose.importer.purpose import SERVER, Classified
 from outlast.plugins.postgres.importers.draft import Draft
 
 _UNSUPPORTED: Final = {
@@ -23,37 +21,6 @@ _UNSUPPORTED: Final = {
     "Pacemaker": r"pacemaker|corosync",
     "EDB Failover Manager": r"\befm\b",
 }
-
-
-@dataclass(frozen=True, slots=True)
-class Classified:
-    """A container with its purpose. A server also has a system, and a role in it."""
-
-    container: Container
-    purpose: str
-    system: str
-    role: ContainerRole
-
-
-def classify(containers: Sequence[Container]) -> list[Classified]:
-    """Classify each container.
-
-    Each supported system, such as Patroni, has a reader that looks for signs of that system in a container. The
-    reader with the strongest evidence decides the container's system and role.
-    """
-    readers = CONTAINER_READERS.items()
-    members = []
-    for container in containers:
-        roles = [(name, role) for name, reader in readers if (role := reader.role(container, containers))]
-        system, role = max(
-            roles, key=lambda entry: entry[1].strength, default=("", ContainerRole(0, container.at))
-        )
-        members.append(
-            Classified(
-                container, purpose_of(container, role, [reader.starts for _, reader in readers]), system, role
-            )
-        )
-    return members
 
 
 def select_cluster(members: Sequence[Classified], draft: Draft) -> list[Classified]:

@@ -14,6 +14,7 @@ from outlast.config.importers.assignments import Assignment
 from outlast.config.importers.base import At, shown
 from outlast.errors import ConfigError
 from outlast.plugins._deployment.formats.hba import hba_lines
+from outlast.plugins._deployment.formats.values import words_of
 from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.container_files import ContainerFile
 from outlast.plugins.compose.importer.purpose import JOB, STOCK_IMAGE
@@ -22,7 +23,7 @@ from outlast.plugins.compose.importer.shell import expand, is_conditional, runs,
 from outlast.plugins.compose.importer.variables import Text
 from outlast.plugins.postgres.importers._records import HbaRules
 from outlast.plugins.postgres.importers.conf_file import read_conf
-from outlast.plugins.postgres.importers.draft import Draft, words_of
+from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.postgres import take_hba
 from outlast.plugins.postgres.importers.postgresql_conf import take_server_lines

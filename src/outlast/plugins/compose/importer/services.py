@@ -8,11 +8,12 @@ from typing import Final
 from outlast.config.importers.base import At, Source, shown
 from outlast.config.importers.registry import IMPORTERS
 from outlast.errors import ConfigError
+from outlast.plugins._deployment.formats.addresses import host_and_port
 from outlast.plugins.compose.importer.compose_environment import take_pgpool_defaults, take_service_variable
 from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.long_form import as_list
 from outlast.plugins.compose.importer.readers import ContainerCluster
-from outlast.plugins.postgres.importers.draft import Draft, host_and_port
+from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.listed_nodes import ListedServer, listed_nodes
 

@@ -14,7 +14,6 @@ from outlast.config.importers.base import Source
 from outlast.history._review import REVIEW_KEY, ReviewItem
 from outlast.history.assessment import ConfigChange
 from outlast.plugins._stack.review.manifests import review_manifest
-from outlast.plugins._stack.subject import AssessedCluster
 from outlast.plugins.attached._assess.in_place import InPlace
 from outlast.plugins.attached._assess.place import AttachedPlace, PlaceRequest
 from outlast.plugins.attached._assess.reading import RunningDeployment, digest_of, read_deployment
@@ -28,6 +27,7 @@ from outlast.plugins.kubernetes._faults.pooler_delete import pooler_pods
 from outlast.plugins.kubernetes._operator import CLUSTERS
 from outlast.plugins.kubernetes.cluster import KubernetesCluster
 from outlast.plugins.kubernetes.kubectl import KubectlError
+from outlast.plugins.postgres.importers._assessed_cluster import AssessedCluster
 from outlast.systems.assessment import FailureMode
 
 _COMPANIONS: Final = ("poolers.postgresql.cnpg.io", "scheduledbackups.postgresql.cnpg.io")

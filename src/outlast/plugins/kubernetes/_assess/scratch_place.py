@@ -21,8 +21,8 @@ from outlast.history._assessment_plan import AssessmentPlan
 from outlast.history._lab_differences import LabDifference, described
 from outlast.history._review import REVIEW_KEY, ReviewItem
 from outlast.history.assessment import ConfigChange
+from outlast.plugins._deployment.formats.errors import NotEditableError
 from outlast.plugins._stack.review.manifests import review_manifest
-from outlast.plugins._stack.subject import AssessedCluster
 from outlast.plugins.attached._assess.place import PlaceRequest
 from outlast.plugins.attached.spec import parse_grants
 from outlast.plugins.kubernetes._assess.context import ContextFacts, read_context
@@ -34,7 +34,7 @@ from outlast.plugins.kubernetes._assess.scratch_copy import ScratchCopy
 from outlast.plugins.kubernetes._cloudnative.settings import INSTANCES, ClusterSettings, stated_settings
 from outlast.plugins.kubernetes.cluster import KubernetesCluster
 from outlast.plugins.kubernetes.discovery.source import KUBERNETES, parse_source
-from outlast.plugins.postgres.editing.editor import NotEditableError
+from outlast.plugins.postgres.importers._assessed_cluster import AssessedCluster
 from outlast.systems.assessment import FailureMode
 
 _RELAY_IMAGE: Final = "kubernetes.relay_image"

@@ -16,7 +16,8 @@ from typing import TYPE_CHECKING, Any, Final
 from outlast.errors import HostError, UnavailableError
 from outlast.faults.base import Effect, End, Injection, Param, flag
 from outlast.faults.targets import resolve
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.net.base import CUT, Rule
 from outlast.net.netlink import NetlinkMessage, encode_batch
 from outlast.net.ruleset import ANY_SERVER, cut_table, silence_table

@@ -9,7 +9,8 @@ from typing import Final
 
 from outlast.errors import ClusterError, HostError
 from outlast.faults.base import Effect, End, Injection
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.plugins.kubernetes import janitor
 from outlast.plugins.kubernetes._faults.base import POLL_S, KubernetesFault, in_kubernetes
 from outlast.plugins.kubernetes._operator import find_operator, operator_pods

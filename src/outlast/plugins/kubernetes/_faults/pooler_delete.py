@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from outlast.errors import UnavailableError
 from outlast.faults.base import Effect, Injection
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.kubernetes._faults.base import KubernetesFault, in_kubernetes
 from outlast.plugins.kubernetes.operators.base import dig, owner_of
 from outlast.plugins.kubernetes.pod import Pod

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from outlast.errors import UnavailableError
 from outlast.faults.base import Effect, Injection
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.kubernetes._faults.base import POLL_S, KubernetesFault, in_kubernetes
 from outlast.plugins.kubernetes._operator import CLUSTERS, unhealthy_reason
 from outlast.plugins.kubernetes.operators.base import dig

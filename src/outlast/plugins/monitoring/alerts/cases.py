@@ -19,7 +19,7 @@ from outlast.faults import journal
 from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
 from outlast.faults.targets import resolve
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.run.injections import Injections
 from outlast.systems.base import Cluster, HasConsensus, HasPrimary, HasServers, Killable
 from outlast.systems.wait import wait_for

@@ -23,7 +23,7 @@ from outlast.clock import deadline_ns, now_ns, seconds_between
 from outlast.clusters.service_registry import start_member
 from outlast.config import ClientsSpec, WorkloadSpec
 from outlast.errors import ClusterError, UnavailableError
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.history.store import RECORDINGS
 from outlast.notify.notifier import notifying
 from outlast.plugins.monitoring.alerts.cases import CASES, AlertCase, AlertStage

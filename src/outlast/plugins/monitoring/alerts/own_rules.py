@@ -20,7 +20,7 @@ from urllib.parse import quote
 from outlast.clock import deadline_ns, now_ns, seconds_between
 from outlast.clusters.service_registry import process_ids
 from outlast.errors import ClusterError, HostError
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.monitoring import prometheus
 from outlast.plugins.monitoring.exporter.alert_log import OWN_LABEL, AlertEvent, AlertLog
 from outlast.plugins.monitoring.promql import Selector, lacking, selectors

@@ -10,6 +10,7 @@ from ipaddress import ip_address, ip_network
 from outlast.plugins._deployment._rules.shared import (
     LISTEN_ADDRESS,
 )
+from outlast.plugins._deployment.formats.addresses import is_address
 from outlast.plugins._deployment.formats.settings import Edit, FileSetting
 from outlast.plugins._deployment.model.admission import refusal
 from outlast.plugins._deployment.model.deployment import Deployment
@@ -17,7 +18,6 @@ from outlast.plugins._deployment.model.patroni import PatroniNode, user_name
 from outlast.plugins._deployment.model.patroni_addresses import AddressFlaw, PatroniAddress
 from outlast.plugins._deployment.review.comparing import repeated
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.postgres.importers.draft import is_address
 
 
 def _flawed(deployment: Deployment, *flaws: AddressFlaw) -> Iterator[PatroniAddress]:

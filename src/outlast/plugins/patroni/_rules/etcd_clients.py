@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from outlast.plugins._deployment.formats.addresses import host_and_port
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.model.etcd import EtcdMember
 from outlast.plugins._deployment.model.patroni import PatroniNode
@@ -12,7 +13,6 @@ from outlast.plugins._deployment.releases import is_older
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
 from outlast.plugins.patroni._rules.dcs import ALL_ENDPOINTS, stated_endpoints
 from outlast.plugins.patroni._rules.etcd_members import ETCD_LISTEN, unreachable
-from outlast.plugins.postgres.importers.draft import host_and_port
 
 
 def _connections(deployment: Deployment) -> Iterator[tuple[PatroniNode, DcsEndpoint, list[EtcdMember]]]:

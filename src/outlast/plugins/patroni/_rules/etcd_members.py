@@ -8,6 +8,7 @@ from functools import partial
 from typing import Final
 
 from outlast.plugins._deployment._rules.shared import DUPLICATE_IDENTITY, MISSPELT_KEY, SYNTAX
+from outlast.plugins._deployment.formats.addresses import host_and_port
 from outlast.plugins._deployment.formats.etcd import SWITCHES, variable_name, with_option
 from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
 from outlast.plugins._deployment.model.deployment import Deployment
@@ -17,7 +18,6 @@ from outlast.plugins._deployment.review.comparing import differing, misspelt, re
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
 from outlast.plugins.patroni._rules.dcs import stated_endpoints
 from outlast.plugins.postgres.importers._harmless import is_volatile
-from outlast.plugins.postgres.importers.draft import host_and_port
 
 _VITAL_OPTIONS: Final = (
     *DEFAULTS,

@@ -16,9 +16,9 @@ from outlast.plugins._deployment.model.copies import comparable_value
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.model.patroni import PatroniNode
 from outlast.plugins._deployment.model.patroni_local import ROLES
+from outlast.plugins._deployment.releases import version_in
 from outlast.plugins._deployment.review.comparing import differing, repeated
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.postgres.importers.conf_file import version_in
 
 
 @ReviewRule(

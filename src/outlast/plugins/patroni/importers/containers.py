@@ -16,10 +16,13 @@ from outlast.config.importers.base import At, Source, shown
 from outlast.config.importers.importer import ReadsNodes
 from outlast.config.importers.registry import IMPORTERS
 from outlast.errors import ConfigError
+from outlast.plugins._deployment.formats.addresses import host_and_port, is_address
 from outlast.plugins._deployment.formats.etcd import option_name
 from outlast.plugins._deployment.formats.hba import REPLICATION
+from outlast.plugins._deployment.formats.values import words_of
+from outlast.plugins.compose.importer._roles import MANAGED, ContainerRole
 from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.readers import MANAGED, ContainerCluster, ContainerRole
+from outlast.plugins.compose.importer.readers import ContainerCluster
 from outlast.plugins.compose.importer.shell import embedded, runs
 from outlast.plugins.compose.importer.variables import Text
 from outlast.plugins.patroni.importers._duplicate_keys import last_key_wins
@@ -27,14 +30,7 @@ from outlast.plugins.patroni.importers._etcd import options_in, take_etcd_option
 from outlast.plugins.patroni.importers._quoted_tags import with_quoted_tags
 from outlast.plugins.patroni.importers.patroni import read_patroni
 from outlast.plugins.postgres.importers._records import NeededLogin
-from outlast.plugins.postgres.importers.draft import (
-    Draft,
-    DraftNode,
-    cluster_name,
-    host_and_port,
-    is_address,
-    words_of,
-)
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name
 from outlast.plugins.postgres.importers.evidence import Fact, Precedence
 from outlast.plugins.postgres.importers.postgres import note_unfilled_version
 from outlast.plugins.postgres.importers.walk import Walk

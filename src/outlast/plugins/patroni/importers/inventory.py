@@ -16,6 +16,8 @@ from pydantic import JsonValue
 
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, Source, shown
+from outlast.plugins._deployment.formats.addresses import is_address
+from outlast.plugins._deployment.formats.values import switch
 from outlast.plugins.patroni.importers.ansible import (
     Inventory,
     RenderedWalk,
@@ -33,11 +35,10 @@ from outlast.plugins.patroni.importers.dynamic import dynamic, warn_standby_clus
 from outlast.plugins.patroni.importers.patroni import take_tag, take_watchdog
 from outlast.plugins.patroni.importers.servers import local_section
 from outlast.plugins.patroni.importers.stores import warn_replaced_store
-from outlast.plugins.postgres.importers.draft import Draft, cluster_name, is_address
+from outlast.plugins.postgres.importers.draft import Draft, cluster_name
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.pgbouncer import pgbouncer_defaults
 from outlast.plugins.postgres.importers.postgres import take_hba, take_version
-from outlast.plugins.postgres.importers.walk import switch
 
 GROUPS: Final = (
     *("etcd_cluster", "consul_instances", "balancers"),

@@ -15,7 +15,9 @@ from outlast._secrets.suspects import may_hold_secret
 from outlast.config.document import Document
 from outlast.config.formats.templates import ANY_PLACEHOLDER
 from outlast.config.importers.base import Action, At, Source, shown
+from outlast.plugins._deployment.formats.addresses import host_and_port
 from outlast.plugins._deployment.formats.patroni import parse_watchdog_mode
+from outlast.plugins._deployment.formats.values import switch
 from outlast.plugins.patroni.importers._duplicate_keys import last_key_wins
 from outlast.plugins.patroni.importers._quoted_tags import warn_of_quoted_tag, with_quoted_tags
 from outlast.plugins.patroni.importers._synchronous import take_synchronous_mode
@@ -29,7 +31,7 @@ from outlast.plugins.patroni.importers.show_config import is_dynamic_config, rea
 from outlast.plugins.patroni.importers.stores import store as store
 from outlast.plugins.patroni.settings import PRIORITY_TAGS, SWITCH_TAGS, WATCHDOG_MARGIN_S
 from outlast.plugins.postgres.importers._harmless import SECRET_LEFT_OUT
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name, host_and_port
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.postgres import (
     nearest_major,
@@ -37,7 +39,7 @@ from outlast.plugins.postgres.importers.postgres import (
     take_version,
     why_no_user,
 )
-from outlast.plugins.postgres.importers.walk import Walk, switch
+from outlast.plugins.postgres.importers.walk import Walk
 from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
 
 _NUMBER: Final = r"(9\.[0-6]|[12]\d(?:\.\d{1,2})?)"

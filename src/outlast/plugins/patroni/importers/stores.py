@@ -5,8 +5,10 @@ from __future__ import annotations
 from typing import Final
 
 from outlast.config.importers.base import At
+from outlast.plugins._deployment.formats.addresses import LOOPBACK, host_and_port
+from outlast.plugins._deployment.formats.values import words_of
 from outlast.plugins.patroni.importers.servers import is_template
-from outlast.plugins.postgres.importers.draft import LOOPBACK, Draft, DraftNode, host_and_port, words_of
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode
 from outlast.plugins.postgres.importers.walk import Walk
 
 _MEMBER_KEYS: Final = {

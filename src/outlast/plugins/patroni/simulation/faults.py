@@ -10,7 +10,7 @@ from typing import Final
 from outlast.errors import HostError
 from outlast.faults.network.net_partition import NetPartition
 from outlast.faults.process.process_signal import END_TIMEOUT_S
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.patroni.cluster import MOVE_TIMEOUT_S, SYNC_TIMEOUT_S
 from outlast.plugins.patroni.rest import is_unfinished
 from outlast.plugins.patroni.simulation.adapter import rest

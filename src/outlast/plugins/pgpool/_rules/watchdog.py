@@ -7,12 +7,12 @@ from dataclasses import replace
 from typing import Final
 
 from outlast.plugins._deployment._rules.shared import DUPLICATE_IDENTITY
+from outlast.plugins._deployment.formats.addresses import is_address
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.model.pgpool import PgpoolInstance, node_id_of
 from outlast.plugins._deployment.review.comparing import differing, repeated
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
 from outlast.plugins.pgpool._rules.failover import promoting
-from outlast.plugins.postgres.importers.draft import is_address
 
 _SLOW_S: Final = 60
 

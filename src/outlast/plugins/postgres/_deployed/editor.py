@@ -7,8 +7,9 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Sequence
 
 from outlast.config.importers.base import Source
+from outlast.plugins._deployment.formats.errors import NotEditableError
 from outlast.plugins._deployment.formats.settings import Edit
-from outlast.plugins.postgres.editing.editor import ConfigEditor, NotEditableError, SettingsChange, Texts
+from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts
 
 
 class DeployedEditor(ConfigEditor, ABC):

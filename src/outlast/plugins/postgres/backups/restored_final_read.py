@@ -12,7 +12,8 @@ import psycopg
 
 from outlast.config import DrillSpec
 from outlast.errors import ConfigError, OutlastError, UnavailableError
-from outlast.history.history import JSON, FaultRecord, RestoredRead
+from outlast.history.documents import JSON
+from outlast.history.history import FaultRecord, RestoredRead
 from outlast.plugins.postgres.backups import backups
 from outlast.plugins.postgres.backups.backup import RecoveryTarget
 from outlast.plugins.postgres.clients.sql_final_read import READ_TIMEOUT_S, values_of

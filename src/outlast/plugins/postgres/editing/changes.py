@@ -22,19 +22,19 @@ from outlast.config.snapshot import FileSnapshot
 from outlast.config.validate import validate
 from outlast.errors import ConfigError
 from outlast.history.assessment import ConfigChange
+from outlast.plugins._deployment.formats.errors import NotEditableError
+from outlast.plugins._deployment.formats.values import switch
 from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.diff import unified_diff, with_text
 from outlast.plugins.postgres.editing.editor import (
     EDITORS,
     SYNC_PATHS,
     ConfigEditor,
-    NotEditableError,
     SettingsChange,
     falls_back,
     option_value,
     plain_value,
 )
-from outlast.plugins.postgres.importers.walk import switch
 from outlast.plugins.postgres.system import PostgresSystem
 from outlast.systems.registry import system
 

@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import Final
 
 from outlast.config.formats.text import decode
+from outlast.plugins._deployment.formats.errors import NotEditableError
 from outlast.plugins.postgres.editing._secret_lines import hidden_lines, holds_secret
-from outlast.plugins.postgres.editing.editor import NotEditableError
 from outlast.text_encoding import detect_encoding
 
 CONTEXT_LINES: Final = 3

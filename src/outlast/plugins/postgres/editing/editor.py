@@ -23,10 +23,6 @@ Texts = Mapping[str, str]
 """The text of each file after an edit, by the file's name."""
 
 
-class NotEditableError(Exception):
-    """A file cannot express a change, or cannot be changed without affecting something else."""
-
-
 @dataclass(frozen=True, slots=True)
 class SettingsChange:
     """A change to some of a cluster's settings.

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.conf import parse_conf
+from outlast.plugins._deployment.formats.conf import AUTO_CONF, parse_conf
 from outlast.plugins.postgres.editing._caveats import ANY_STANDBY, NEED_RESTART
 from outlast.plugins.postgres.editing._parameters import STANDBY_NAMES as STANDBY_NAMES
 from outlast.plugins.postgres.editing._parameters import changed_parameters, flush_steps
@@ -21,7 +21,6 @@ from outlast.plugins.postgres.editing.editor import (
     conf_value,
     falls_back,
 )
-from outlast.plugins.postgres.importers.postgresql_conf import AUTO_CONF
 
 _NEVER_FALLS_BACK: Final = (
     "PostgreSQL never falls back to asynchronous replication by itself. To match the tested sync=on, your failover "

@@ -12,7 +12,7 @@ from outlast.errors import HostError
 from outlast.faults.base import Fault, Injection
 from outlast.faults.process.process_signal import ProcessSignal
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.postgres._failures.circumstances import archives
 from outlast.plugins.postgres.faults._servers import OnServers, host_pids
 from outlast.plugins.postgres.faults.sql_fault import rows

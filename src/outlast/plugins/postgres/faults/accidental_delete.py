@@ -17,7 +17,7 @@ from outlast.clock import now_ns
 from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, Fault, Injection, Param
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows
 from outlast.plugins.postgres.servers.bootstrap import identifier
 from outlast.systems.base import Cluster

@@ -13,7 +13,8 @@ from typing import Final, get_args
 from outlast.errors import ClusterError, ConfigError, HostError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.plugins.postgres.backups import backups
 from outlast.plugins.postgres.backups.backup import Kind, Repository
 from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.faults.base import Effect, Fault, Injection, pids_of
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.history.wording import plural
 from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows
 from outlast.systems.base import Cluster

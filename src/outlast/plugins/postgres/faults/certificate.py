@@ -19,7 +19,8 @@ from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param
 from outlast.faults.scope import Scope
 from outlast.files import write_atomic
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.hosts.base import Host, Lab
 from outlast.hosts.certificates import AUTHORITY_PEM, HOST_PEM, POSTGRES_PEM, TRUSTED, Authority
 from outlast.plugins.postgres.routes import pgbouncer

@@ -11,7 +11,7 @@ from outlast.errors import HostError
 from outlast.faults.base import Effect, Fault, Injection
 from outlast.faults.process.agent_fault import AgentFault
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.postgres.faults._servers import OnServers
 from outlast.plugins.postgres.faults.sql_fault import one_row, rows
 from outlast.systems._sealed_hosts import HasSealedHosts

@@ -10,7 +10,8 @@ from typing import Final
 from outlast.errors import HostError, StalledError
 from outlast.faults.base import Effect, End, Fault, Injection
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.hosts.base import Program
 from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.faults._servers import leave_running

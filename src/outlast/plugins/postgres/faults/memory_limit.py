@@ -14,7 +14,7 @@ from outlast.errors import HostError
 from outlast.faults.base import Effect, Fault, Injection, Param, number
 from outlast.faults.process.agent_fault import AgentFault
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.postgres.faults._servers import OnServers
 from outlast.plugins.postgres.faults.sql_fault import SqlError, one_row
 from outlast.systems.base import Cluster

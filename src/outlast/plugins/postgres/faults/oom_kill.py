@@ -18,7 +18,8 @@ from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param,
 from outlast.faults.host.host_state import bring_back
 from outlast.faults.process.process_signal import find
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.history.wording import plural
 from outlast.hosts.base import Ability
 from outlast.plugins.postgres.faults.sql_fault import rows

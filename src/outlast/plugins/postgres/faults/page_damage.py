@@ -14,7 +14,8 @@ from typing import Final
 
 from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, of_target
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows
 from outlast.systems.base import Cluster
 

@@ -19,7 +19,8 @@ from outlast.errors import HostError
 from outlast.faults.base import Effect, End, Fault, Injection, of_target, pids_of
 from outlast.faults.process.agent_fault import LOG, agents, end_agent
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.hosts.base import Host, Program
 from outlast.plugins.postgres.faults._servers import host_pids, leave_running
 from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows

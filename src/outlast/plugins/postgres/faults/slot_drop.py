@@ -9,7 +9,8 @@ from typing import Final
 from outlast.errors import HostError
 from outlast.faults.base import Effect, End, Fault, Injection, of_target
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
 from outlast.plugins.postgres.servers.views import IS_STANDBY
 from outlast.systems import operator_log

@@ -15,7 +15,7 @@ from outlast.errors import HostError, UnavailableError
 from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, flag, number
 from outlast.faults.scope import Scope
 from outlast.history._features import FeatureKind
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.faults.sql_fault import one_row
 from outlast.plugins.postgres.section import POSTGRESQL

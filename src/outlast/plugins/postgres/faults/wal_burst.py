@@ -14,7 +14,7 @@ from outlast.errors import ConfigError
 from outlast.faults.base import Effect, Fault, Injection, Param, number, of_target
 from outlast.faults.disk.disk_full import free_bytes
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.history.wording import plural
 from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
 from outlast.systems._sealed_hosts import HasSealedHosts

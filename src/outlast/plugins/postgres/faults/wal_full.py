@@ -10,7 +10,7 @@ from outlast.errors import HostError
 from outlast.faults.base import Effect, Fault, Injection, Mechanism, pids_of
 from outlast.faults.disk.disk_full import DiskFull
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.postgres.faults._servers import host_pids
 from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows
 from outlast.systems.base import Cluster

@@ -20,7 +20,8 @@ from outlast.errors import HostError, StalledError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target, pids_of
 from outlast.faults.probes import pause_ended
 from outlast.faults.scope import Scope
-from outlast.history.history import JSON, Ending
+from outlast.history.documents import JSON
+from outlast.history.history import Ending
 from outlast.history.wording import plural
 from outlast.plugins.postgres.faults._servers import host_pids
 from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows

@@ -11,15 +11,16 @@ from typing import Final
 
 from outlast.config.importers.base import shown
 from outlast.history.wording import joined
-from outlast.plugins._deployment.formats.haproxy.sections import PATRONI_PORT, Line, Section, Server
-from outlast.plugins.postgres.importers._topology import (
+from outlast.plugins._deployment.formats.addresses import (
     WILDCARDS,
+    host_and_port,
     in_other_domains,
+    is_address,
     machine_of,
-    may_reach,
-    nodes_on,
 )
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode, host_and_port, is_address
+from outlast.plugins._deployment.formats.haproxy.sections import PATRONI_PORT, Line, Section, Server
+from outlast.plugins.postgres.importers._topology import may_reach, nodes_on
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode
 
 _HARMLESS_LINE: Final = re.compile(
     r"(log(-\S+)?|user|group|uid|gid|chroot|daemon|pidfile|stats|nbthread|cpu-map|ulimit-n|master-worker|node"

@@ -17,6 +17,7 @@ from typing import Final
 
 from outlast.config.importers.base import At, Source, shown
 from outlast.history.wording import joined
+from outlast.plugins._deployment.formats.addresses import is_address
 from outlast.plugins._deployment.formats.hba import (
     PASSWORD_METHODS,
     REPLICATION,
@@ -27,7 +28,7 @@ from outlast.plugins._deployment.formats.hba import (
 )
 from outlast.plugins.postgres.importers._records import HbaRules, NeededLogin
 from outlast.plugins.postgres.importers._topology import nodes_on
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode, is_address
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode
 from outlast.plugins.postgres.importers.postgres import TLS_ON, take_hba
 from outlast.plugins.postgres.servers.access import REPLICATOR
 

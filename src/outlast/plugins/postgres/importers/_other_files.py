@@ -212,3 +212,9 @@ def note_unread(draft: Draft, file: str, reason: str = "") -> None:
             draft.differ(At(file, text.count("\n", 0, match.start()) + 1, ""), yours, lab, replaces=part)
             return
     draft.differ(at, "this file was not read", reason or "Outlast does not import this kind of file")
+
+
+def expanded(arguments: Sequence[str]) -> tuple[list[str], list[str]]:
+    """Return the files that the arguments name, with directories expanded, and the warnings from that search."""
+    found = find_files(arguments)
+    return found.read, found.warnings

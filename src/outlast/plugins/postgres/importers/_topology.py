@@ -6,35 +6,23 @@ Examples are nodes that share a host, nodes whose files disagree, and components
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
 
 from outlast.config.cluster import ClusterSpec
 from outlast.config.importers.base import At, shown
 from outlast.history.wording import joined, plural
+from outlast.plugins._deployment.formats.addresses import (
+    LOOPBACK,
+    WILDCARDS,
+    in_other_domains,
+    is_address,
+    machine_of,
+)
+from outlast.plugins._deployment.formats.values import switch
 from outlast.plugins.postgres.importers._harmless import is_harmless_key
 from outlast.plugins.postgres.importers._records import FileCopy
-from outlast.plugins.postgres.importers.draft import LOOPBACK, Draft, DraftNode, is_address
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode
 from outlast.plugins.postgres.importers.evidence import location
-from outlast.plugins.postgres.importers.walk import switch
 from outlast.plugins.postgres.section import POSTGRESQL
-
-WILDCARDS: Final = ("", "*", "0.0.0.0", "::")
-
-
-def machine_of(host: str) -> str:
-    """Normalise a host for comparison: return its IP address, its name without the domain, or ``localhost``."""
-    if host in LOOPBACK or host.startswith("127."):
-        return "localhost"
-    return host if is_address(host) or ":" in host else host.partition(".")[0].lower()
-
-
-def in_other_domains(name: str, other: str) -> bool:
-    """Return whether two names with the same first label are in different domains, like db1.east and db1.west.
-
-    The result is False if one name merely extends the other, like db1 and db1.east, or if ``name`` is localhost.
-    """
-    short, long = sorted((f"{host.lower().rstrip('.')}." for host in (name, other)), key=len)
-    return machine_of(name) != "localhost" and not long.startswith(short)
 
 
 def nodes_on(draft: Draft, host: str) -> list[DraftNode]:

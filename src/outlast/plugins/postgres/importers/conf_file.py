@@ -6,19 +6,13 @@ Source: PostgreSQL manual, "Setting Parameters" and "Managing Configuration File
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import Final
 
 from outlast.config.importers.assignments import Assignment
 from outlast.config.importers.base import At, Source, shown
 from outlast.plugins._deployment.formats.conf import INCLUDED_MAX, INCLUDES, parse_conf
 from outlast.plugins.postgres.importers.draft import Draft
-
-_QUOTED: Final = r"'((?:[^'\\]|\\.|'')*)'"
-_OPTION: Final = re.compile(rf"(\w+)\s*=\s*(?:{_QUOTED}|(\S*))")
-_VERSION: Final = re.compile(r"(?:postgresql|pgsql|postgres|pg)[/-]?(9\.\d|[12]\d)(?![\d])")
 
 
 def read_conf(source: Source, draft: Draft, kind: str = "postgresql") -> dict[str, Assignment]:
@@ -54,10 +48,6 @@ def _expanded(source: Source, draft: Draft, kind: str, seen: list[Path]) -> Iter
             yield Assignment(at, "", line.name, line.value)
 
 
-def _unescaped(text: str) -> str:
-    return re.sub(r"\\(['\\])|'(')", lambda match: match[1] or match[2], text)
-
-
 def included(draft: Draft, at: At, target: str, seen: list[Path], *, folder: bool = False) -> list[Source]:
     """Return the files that an include directive refers to. If they are missing, warn and return [].
 
@@ -87,16 +77,3 @@ def included(draft: Draft, at: At, target: str, seen: list[Path], *, folder: boo
         )
     draft.accept(at, f"read the included file {shown(target)}")
     return [Source.read(str(file)) for file in files]
-
-
-def connection_options(text: str) -> dict[str, str]:
-    """Return the options in a connection string of ``name=value`` pairs, or the host, port and query of a URI."""
-    if uri := re.match(r"postgres(?:ql)?://(?:.*@)?([^/:?]*)(?::(\d+))?[^?]*\??(.*)", text):
-        return {"host": uri[1], "port": uri[2] or "5432", **connection_options(uri[3].replace("&", " "))}
-    return {name: _unescaped(quoted) or plain for name, quoted, plain in _OPTION.findall(text)}
-
-
-def version_in(path: str) -> str | None:
-    """Return the PostgreSQL version in a path such as /usr/pgsql-16/bin, or None."""
-    match = _VERSION.search(path)
-    return match[1] if match else None

@@ -11,10 +11,10 @@ from typing import Final
 from outlast.config.document import dotted
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Action, At, shown
+from outlast.plugins._deployment.formats.values import switch
 from outlast.plugins.postgres.importers._harmless import is_harmless_key
 from outlast.plugins.postgres.importers.draft import DEFINITE, Draft, DraftNode
 from outlast.plugins.postgres.importers.evidence import Basis, Fact, location
-from outlast.plugins.postgres.importers.walk import switch
 
 _DECISIVE: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_standbys",), ("version",))
 

@@ -39,17 +39,15 @@ Nodes are matched by address and name, so a patroni.yml, a server of haproxy.cfg
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 from outlast.config.document import Document
 from outlast.plugins.postgres.importers.draft_state import DEFINITE as DEFINITE
-from outlast.plugins.postgres.importers.draft_state import LOOPBACK as LOOPBACK
 from outlast.plugins.postgres.importers.draft_state import NODES_DEFAULT as NODES_DEFAULT
 from outlast.plugins.postgres.importers.draft_state import NOT_A_NAME, DraftState
 from outlast.plugins.postgres.importers.draft_state import SUBNET as SUBNET
 from outlast.plugins.postgres.importers.draft_state import DraftNode as DraftNode
-from outlast.plugins.postgres.importers.draft_state import is_address as is_address
 from outlast.plugins.postgres.importers.layout import lay_out
 
 CLUSTER_NAME_MAX: Final = 42
@@ -68,21 +66,3 @@ class Draft(DraftState):
 def cluster_name(text: str) -> str:
     """Convert text to a valid cluster name, which has at most 42 letters, digits, hyphens and underscores."""
     return NOT_A_NAME.sub("-", text).strip("-_")[:CLUSTER_NAME_MAX]
-
-
-def host_and_port(text: str, default: int | None = None) -> tuple[str, int | None]:
-    """Split ``host:port``, ``[::1]:5432`` or ``http://host:port/…`` into host and port.
-
-    The port defaults to ``default``.
-    """
-    text = text.strip().strip("'\"").rpartition("://")[2].partition("/")[0]
-    host, colon, port = text.rpartition(":")
-    if colon and port.isdecimal():
-        return host.strip("[]"), int(port)
-    return text.strip("[]"), default
-
-
-def words_of(value: object) -> Iterable[str]:
-    """Return the items of a list or of comma-separated text, without quotes."""
-    parts = value if isinstance(value, list) else str(value).split(",")
-    return [word for part in parts if (word := str(part).strip().strip("'\"").strip())]

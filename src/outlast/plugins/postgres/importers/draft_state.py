@@ -5,7 +5,6 @@ Importers fill the draft through the methods defined here. See ``draft.py`` for 
 
 from __future__ import annotations
 
-import ipaddress
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -19,6 +18,7 @@ from outlast.config.formats.base import Path
 from outlast.config.importers.base import Action, At, ImportNote, shown
 from outlast.config.overrides import parse_override
 from outlast.history._lab_differences import LabDifference, ReplacedPart
+from outlast.plugins._deployment.formats.addresses import LOOPBACK, is_address
 from outlast.plugins.postgres.importers._harmless import is_volatile
 from outlast.plugins.postgres.importers._records import FileCopy, HbaRules, LoginOrigin, NeededLogin
 from outlast.plugins.postgres.importers.evidence import (
@@ -44,7 +44,6 @@ A patroni.yml, for example, is evidence of this strength.
 SUBNET: Final = "172.28.0.0/24"
 """The subnet of a cluster that does not keep the addresses in its files."""
 
-LOOPBACK: Final = ("localhost", "127.0.0.1", "::1", "0.0.0.0", "")
 NOT_A_NAME: Final = re.compile(r"[^A-Za-z0-9_-]+")
 
 
@@ -446,12 +445,3 @@ class DraftState:
 def _place(host: str, port: int | None) -> str:
     """Return a host's identity for matching nodes. For loopback it includes the port, which tells servers apart."""
     return f"localhost:{port}" if host in LOOPBACK and host and port is not None else host
-
-
-def is_address(host: str) -> bool:
-    """Return whether a host is an IPv4 address that a lab can assign."""
-    try:
-        address = ipaddress.IPv4Address(host)
-    except ValueError:
-        return False
-    return not address.is_loopback and not address.is_unspecified

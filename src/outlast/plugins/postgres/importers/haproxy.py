@@ -12,6 +12,7 @@ from typing import Final
 from pydantic import JsonValue
 
 from outlast.config.importers.base import At, Source, shown
+from outlast.plugins._deployment.formats.addresses import LOOPBACK, host_and_port
 from outlast.plugins._deployment.formats.haproxy.parser import parse, read_sections
 from outlast.plugins._deployment.formats.haproxy.sections import (
     PATRONI_PORT,
@@ -31,7 +32,7 @@ from outlast.plugins.postgres.importers._haproxy_routing import (
     is_harmless_option,
     is_labs_check,
 )
-from outlast.plugins.postgres.importers.draft import LOOPBACK, Draft, host_and_port
+from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.listed_nodes import ListedServer, listed_nodes
 

@@ -14,6 +14,7 @@ from outlast.config.document import Document, kind_of
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, Source
 from outlast.history.wording import plural
+from outlast.plugins._deployment.formats.values import switch
 from outlast.plugins.postgres.importers.draft import Draft, cluster_name
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.postgres import (
@@ -22,7 +23,7 @@ from outlast.plugins.postgres.importers.postgres import (
     warn_of_one_server,
     why_no_user,
 )
-from outlast.plugins.postgres.importers.walk import Walk, switch
+from outlast.plugins.postgres.importers.walk import Walk
 
 KUBERNETES_ONLY: Final = "applies only to Kubernetes"
 

@@ -14,13 +14,8 @@ from outlast.config.importers.base import At
 from outlast.config.sections import SECTIONS
 from outlast.config.traits import traits_of
 from outlast.history.wording import plural
-from outlast.plugins.postgres.importers.draft_state import (
-    NODES_DEFAULT,
-    SUBNET,
-    DraftNode,
-    DraftState,
-    is_address,
-)
+from outlast.plugins._deployment.formats.addresses import is_address
+from outlast.plugins.postgres.importers.draft_state import NODES_DEFAULT, SUBNET, DraftNode, DraftState
 from outlast.plugins.postgres.servers.access import own_rules
 from outlast.registry import Registry
 

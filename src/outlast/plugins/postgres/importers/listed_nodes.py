@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from outlast.config.importers.base import At
-from outlast.plugins.postgres.importers.draft import LOOPBACK, Draft, DraftNode
+from outlast.plugins._deployment.formats.addresses import LOOPBACK
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,10 +10,12 @@ from typing import Final
 from outlast.config.formats.text import without_comment
 from outlast.config.importers.assignments import Assignment
 from outlast.config.importers.base import At, Source, is_secret, shown
+from outlast.plugins._deployment.formats.addresses import WILDCARDS, machine_of
 from outlast.plugins._deployment.formats.pgbouncer import GENERAL, INCLUDE, PgbouncerReader, options_of
-from outlast.plugins.postgres.importers._topology import WILDCARDS, machine_of, may_reach, nodes_on
+from outlast.plugins._deployment.formats.values import words_of
+from outlast.plugins.postgres.importers._topology import may_reach, nodes_on
 from outlast.plugins.postgres.importers.conf_file import included, last_lines
-from outlast.plugins.postgres.importers.draft import Draft, words_of
+from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Precedence
 
 _OURS: Final = (

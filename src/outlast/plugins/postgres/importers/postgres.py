@@ -14,15 +14,15 @@ from outlast.config.formats.templates import ANY_PLACEHOLDER
 from outlast.config.importers.base import Action, At, ImportNote, is_secret, shown
 from outlast.plugins._deployment.formats.conf_units import as_boolean
 from outlast.plugins._deployment.formats.hba import TYPES
+from outlast.plugins._deployment.formats.values import switch, words_of
 from outlast.plugins.postgres.builds.install import NEWEST_MAJOR, OLDEST_MAJOR
 from outlast.plugins.postgres.importers._harmless import (
     PARAMETERS,
     SECRET_LEFT_OUT,
     is_volatile,
 )
-from outlast.plugins.postgres.importers.draft import Draft, words_of
+from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact, Precedence
-from outlast.plugins.postgres.importers.walk import switch
 from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
 
 BUFFERS_MAX_MB: Final = 512

@@ -12,14 +12,17 @@ from typing import Final
 
 from outlast.config.importers.assignments import Assignment
 from outlast.config.importers.base import Action, At, Source, shown
+from outlast.plugins._deployment.formats.addresses import is_address
+from outlast.plugins._deployment.formats.conf import AUTO_CONF
+from outlast.plugins._deployment.formats.values import connection_options
+from outlast.plugins._deployment.releases import version_in
 from outlast.plugins.postgres.importers._topology import nodes_on
-from outlast.plugins.postgres.importers.conf_file import connection_options, last_lines, read_conf, version_in
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode, is_address
+from outlast.plugins.postgres.importers.conf_file import last_lines, read_conf
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.postgres import take_parameters, take_version
 from outlast.plugins.postgres.importers.synchronous import parse_standby_names, take_standby_names
 
-AUTO_CONF: Final = "postgresql.auto.conf"
 IN_POSTGRESQL_CONF: Final = "set in postgresql.conf, which was not imported"
 """The reason that other importers give when a setting is unknown because it is in postgresql.conf.
 

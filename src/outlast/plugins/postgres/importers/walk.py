@@ -130,11 +130,3 @@ class Walk:
                 yield from self._leaves(below, (*path, key))
         elif path:
             yield path
-
-
-_WORDS = {"on": True, "off": False, "true": True, "false": False, "yes": True, "no": False}
-
-
-def switch(value: JsonValue) -> JsonValue:
-    """Return a boolean for YAML 1.1's words such as ``on`` and ``no``, and any other value as it is."""
-    return _WORDS.get(value.lower(), value) if isinstance(value, str) else value

@@ -12,7 +12,8 @@ from typing import Final
 
 from outlast.checkers.availability.growth import MIB, SLOPE_LEAST_S, trend
 from outlast.clock import now_ns, seconds_between
-from outlast.history.history import JSON, TOOL
+from outlast.history.documents import JSON
+from outlast.history.history import TOOL
 from outlast.run.load import Load, Usage
 from outlast.run.resource_watch import own_resident_bytes
 

@@ -15,7 +15,8 @@ from outlast.checkers.availability.windows import fault_windows, outside
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.writes import seconds_in
 from outlast.checkers.values import acked
-from outlast.history.history import JSON, FaultRecord, History
+from outlast.history.documents import JSON
+from outlast.history.history import FaultRecord, History
 from outlast.history.op import Outcome
 from outlast.plugins.postgres.soak.cost import CostFigures
 from outlast.plugins.postgres.soak.plan import SoakTimes

@@ -10,7 +10,7 @@ from typing import Final
 from outlast.config import ClusterSpec, DrillSpec, stored_drill
 from outlast.config.drill import ENTRIES_MAX
 from outlast.errors import ConfigError
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.postgres.workloads.soak_writer import SoakWriterWorkload
 from outlast.run.checks import validate_checks
 

@@ -16,7 +16,8 @@ from outlast.clock import now_ns, seconds_between, seconds_until
 from outlast.clusters.observation import Observer
 from outlast.config import WorkloadSpec
 from outlast.errors import ClusterError, OutlastError, UnavailableError
-from outlast.history.history import JSON, FaultRecord, History
+from outlast.history.documents import JSON
+from outlast.history.history import FaultRecord, History
 from outlast.history.store import RECORDINGS
 from outlast.plugins.postgres.servers.restricted_functions import (
     POSITIONS,

@@ -9,7 +9,7 @@ from typing import Final
 from outlast.checkers.base import Verdict
 from outlast.config.cluster import NodeSpec
 from outlast.history._lab_differences import described
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.postgres.soak.cost import CostFigures
 from outlast.plugins.postgres.soak.figures import SoakFigures
 from outlast.plugins.postgres.soak.log_files import RULE, TITLE, Diary

@@ -10,10 +10,10 @@ import re
 from collections.abc import Callable
 
 from outlast.config.importers.base import At
+from outlast.plugins._deployment.formats.errors import NotEditableError
 from outlast.plugins._deployment.formats.haproxy.sections import Section, options_in
 from outlast.plugins._deployment.formats.haproxy.words import split_words, written_words
 from outlast.plugins._deployment.formats.settings import Edit
-from outlast.plugins.postgres.editing.editor import NotEditableError
 
 
 def _on_line(at: At, change: Callable[[str], str]) -> Edit:

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from itertools import product
 from typing import Final
 
+from outlast.plugins._deployment.formats.addresses import is_address
 from outlast.plugins._deployment.formats.haproxy.editor import copy_server, remove_option, replace_text
 from outlast.plugins._deployment.formats.haproxy.sections import Server
 from outlast.plugins._deployment.formats.settings import Edit
@@ -21,7 +22,6 @@ from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExa
 from outlast.plugins.postgres._rules.haproxy.nodes import candidates, is_main, node_of, servers_by_node
 from outlast.plugins.postgres._rules.haproxy.outcomes import for_each_haproxy
 from outlast.plugins.postgres._rules.hba import HBA_REPLICATION
-from outlast.plugins.postgres.importers.draft import is_address
 
 _THIRD_SERVER: Final = "  server db3 10.0.0.3:5432 check port 8008"
 _SECOND_CLUSTER: Final = """\

@@ -13,7 +13,7 @@ from rich.console import Console
 from rich.table import Table
 
 from outlast.checkers.base import Verdict
-from outlast.history.history import JSON
+from outlast.history.documents import JSON
 from outlast.plugins.postgres.workloads.drivers.checker import Reconnect, Score
 from outlast.report.literal import literal_text
 from outlast.report.run_report import RunReport
