@@ -32,7 +32,7 @@ from outlast.plugins._deployment.log_text import clean
 from outlast.plugins._stack.collect.passwords import Passwords
 from outlast.plugins.postgres._application.process_names import ProcessNames
 from outlast.plugins.postgres.clients.own_program import ProgramWorker
-from outlast.plugins.postgres.editing._secret_lines import holds_secret
+from outlast.plugins.postgres.editing.diff import holds_secret
 from outlast.run import _stored_configuration, node_logs
 from outlast.workloads import WorkerConfig
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import click
+from click.core import ParameterSource
 
 from outlast.cli.examples import EXAMPLES
 from outlast.cli.help_text import HelpContext
@@ -57,6 +58,11 @@ _START_CLUSTERS: Final = (
     "tune",
     "matrix",
 )
+_RANKS: Final[dict[ParameterSource | None, int]] = {
+    ParameterSource.DEFAULT_MAP: 1,  # the configuration file
+    ParameterSource.ENVIRONMENT: 2,
+    ParameterSource.COMMANDLINE: 3,
+}
 
 
 class Name(ValueType[str]):
@@ -199,3 +205,16 @@ def parameters(command: click.Command, options: Mapping[str, object]) -> dict[st
 def _long(option: click.Option) -> str:
     """Return an option's longest name, without the leading dashes."""
     return max(option.opts, key=len).lstrip("-")
+
+
+def takes_precedence(name: str, other: str, conflict: str) -> bool:
+    """Return whether the parameter ``name`` overrides the parameter ``other``. Both must have a value.
+
+    The command line overrides the environment, which overrides the configuration file. If both values come from the
+    same source, this raises UsageError with the message ``conflict``.
+    """
+    context = click.get_current_context()
+    rank, other_rank = (_RANKS.get(context.get_parameter_source(key), 0) for key in (name, other))
+    if rank == other_rank:
+        raise click.UsageError(f"{conflict}; omit one of them")
+    return rank > other_rank

@@ -29,6 +29,14 @@ _FLAGS: Final = {FAST_FORWARD_ON: "--fast-forward", _ACCEPT_ON: "--accept-differ
 SEED_MAX: Final = 2**63 - 1
 _DRAWN_BITS: Final = 31
 """The number of bits in a generated seed. Few bits keep the seed short enough to read and type."""
+HTTP_KEY: Final = "workload.command.http"
+"""The key of the drill setting that holds the list of ``--http`` URLs."""
+http_option = click.option(
+    "--http",
+    multiple=True,
+    metavar="URL",
+    help="Keep sending GET requests to PROGRAM at this localhost URL, and count errors and timeouts. Can be repeated.",
+)
 
 
 class Duration(ValueType[float]):

@@ -21,7 +21,6 @@ from pydantic import (
 from pydantic.dataclasses import dataclass
 from pydantic.json_schema import SkipJsonSchema
 
-from outlast.config._entry_host import ENTRY_HOST
 from outlast.config.choices import OFFLINE
 from outlast.config.choices import RouteName as RouteName
 from outlast.config.cluster import ClusterSpec
@@ -48,6 +47,8 @@ from outlast.errors import UnsuitableError
 from outlast.registry import Registry
 from outlast.units import parse_duration_s
 
+ENTRY_HOST = "entry-host"
+"""The host that holds the address to which clients connect."""
 WATCHDOG_LEADER = "watchdog-leader"
 WATCHDOG_STANDBY = "watchdog-standby"
 """The targets that select the Pgpool-II instance whose watchdog state is leader or standby, respectively."""

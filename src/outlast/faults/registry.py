@@ -6,10 +6,23 @@ from typing import Final
 
 from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError
-from outlast.faults.base import Fault
+from outlast.faults.base import Fault, Mechanism
 from outlast.registry import Registry
 
 FAULTS: Final[Registry[Fault]] = Registry("faults", Fault)
+TRACELESS: Final = frozenset(
+    {
+        *(Mechanism.POWER, Mechanism.SIGNAL, Mechanism.CABLE),
+        *(Mechanism.FILTER, Mechanism.QUEUE, Mechanism.BANDWIDTH, Mechanism.SOCKET),
+    }
+)
+"""The fault mechanisms that change no file, clock or resource limit.
+
+A lab can be reused after a fault with such a mechanism. For most other faults, Outlast cannot verify that healing left
+nothing behind.
+"""
+CPU_BOUND: Final = ("process_kill", "switchover")
+"""The faults whose downtime can be spent on work, such as crash recovery, and not on waiting for a timeout."""
 
 
 def faults() -> tuple[Fault, ...]:

@@ -7,8 +7,7 @@ from collections.abc import Mapping
 
 from outlast.clusters.zone_links import zone_hosts
 from outlast.config import SYMBOLIC_TARGETS
-from outlast.config._entry_host import ENTRY_HOST
-from outlast.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
+from outlast.config.drill import ENTRY_HOST, WATCHDOG_LEADER, WATCHDOG_STANDBY
 from outlast.config.target_lists import split_targets
 from outlast.config.zones import LINK, ZONE, zones_of
 from outlast.errors import ClusterError, ConfigError

@@ -8,8 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.config._entry_host import ENTRY_HOST
-from outlast.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
+from outlast.config.drill import ENTRY_HOST, WATCHDOG_LEADER, WATCHDOG_STANDBY
 from outlast.faults.base import Fault
 from outlast.faults.scope import Scope
 

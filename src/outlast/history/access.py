@@ -7,8 +7,7 @@ from typing import Any, Final
 import numpy as np
 
 from outlast.errors import PluginError
-from outlast.history._masks import BOOKKEEPING_FUNCTIONS
-from outlast.history._masks import with_function as with_function
+from outlast.history._programs import commit_function
 from outlast.history.op import Mask, Ops
 from outlast.registry import Registry
 
@@ -16,6 +15,8 @@ _READ_FUNCTIONS: Final = ("read", "take")
 _READ_SUFFIX: Final = "-read"
 _READ_ONLY_SQLSTATE: Final = "25006"
 _WORKLOADS: Final = Registry[object]("workloads")
+BOOKKEEPING_FUNCTIONS: Final = ("command-started", "command-ended")
+"""Functions that record events of a user's program. They are not sent to the database."""
 
 
 def workload_member(workload: str, member: str) -> Any:
@@ -67,3 +68,20 @@ def without_probes(ops: Ops, mask: Mask) -> Mask:
     return mask & ~ops.error_is(
         *(error for error in ops.error_names if error.startswith(_READ_ONLY_SQLSTATE))
     )
+
+
+def counted_once(ops: Ops) -> Mask:
+    """Return the mask of the operations to count, so that no work of a user's program is counted twice.
+
+    The same work can be recorded twice: as an operation that the program reported, and as a commit that Outlast
+    observed on the servers. If a program reported any operations, the mask excludes its observed commits.
+    """
+    return ~with_function(
+        ops,
+        *(commit_function(f) for f in ops.f_names if commit_function(f) in ops.f_names and ops.f_is(f).any()),
+    )
+
+
+def with_function(ops: Ops, *functions: str) -> Mask:
+    """Return the mask of operations that have one of these functions. O(n)."""
+    return np.isin(ops.f, [code for code, name in enumerate(ops.f_names) if name in functions])

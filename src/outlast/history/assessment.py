@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Literal
+from typing import Final, Literal
 
 from outlast.history._lab_differences import LabDifference
 from outlast.history._review import ReviewItem
+
+DOWNTIME_SUFFIX: Final = ":downtime"
 
 
 class FindingKind(StrEnum):
@@ -267,3 +269,14 @@ class Assessment:
     tested_before: tuple[TestedFailure, ...] = ()
     compared_with: str = ""
     program: str = ""
+
+
+DOWNTIME_KINDS: Final = frozenset(
+    {FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY, FindingKind.NEEDLESS_FAILOVER}
+)
+"""The findings whose only harm is that writes stop."""
+
+
+def accepted_names(accepted: Iterable[str]) -> list[str]:
+    """Return the failures that the values of ``--accept`` name, in either form."""
+    return [value.removesuffix(DOWNTIME_SUFFIX) for value in accepted]

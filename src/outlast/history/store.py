@@ -53,6 +53,7 @@ _RUN_FILE: Final = "run.json"
 _OPS_FILE: Final = "ops.arrow"
 _FINAL_FILE: Final = "final.npz"
 _RESTORED_FILE: Final = "restored.npz"
+CONFIG_FOLDER: Final = "config"
 
 
 @dataclass(frozen=True, slots=True)
@@ -254,3 +255,9 @@ def _read_json(path: Path) -> dict[str, Any]:
             hint="repeat the run; this file is missing if the run was stopped before it finished",
         )
     return read_envelope(path, "run", FORMAT_VERSION)
+
+
+def configuration_folder(store: str) -> str:
+    """Return the directory with a run's configuration files, or "" if the run has none."""
+    folder = Path(store, CONFIG_FOLDER)
+    return str(folder) if store and folder.is_dir() else ""

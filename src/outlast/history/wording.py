@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
+
+_COMMON_WORDS: Final = frozenset({"a", "an", "the", "it", "its", "no", "not", "with"})
 
 
 def plural(count: float, noun: str, nouns: str = "") -> str:
@@ -44,3 +47,15 @@ def percent_beside(share: float, limit: float) -> str:
 def joined(items: Sequence[str]) -> str:
     """Return ``a``, ``a and b`` or ``a, b and c``."""
     return " and ".join(filter(None, [", ".join(items[:-1]), *items[-1:]]))
+
+
+def sentence(text: str) -> str:
+    """Return ``text`` as a sentence that ends with punctuation.
+
+    The first word is capitalised only if it is in ``_COMMON_WORDS``, because any other word may be the name
+    of a node or a setting.
+    """
+    text = text.strip()
+    if text.partition(" ")[0] in _COMMON_WORDS:
+        text = text[0].upper() + text[1:]
+    return text if not text or text.endswith((".", "!", "?")) else f"{text}."

@@ -10,8 +10,7 @@ from typing import Final
 from rich.console import Console
 
 from outlast.history._review import FileReviews, ReviewItem
-from outlast.history.wording import joined, plural
-from outlast.report._sentence import sentence
+from outlast.history.wording import joined, plural, sentence
 from outlast.report.lines import Lines
 
 _HEADING: Final = "Found by the review, without a lab"

@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 from outlast import __version__
 from outlast.history._review import FileReviews, ReviewItem
-from outlast.report._sentence import sentence
+from outlast.history.wording import sentence
 
 
 def sarif_of(review: FileReviews, titles: Mapping[str, str]) -> dict[str, Any]:

@@ -14,8 +14,7 @@ import numpy as np
 
 from outlast.checkers.availability._moments import held_until_ns
 from outlast.checkers.durability.writes import missing_writes, seconds_in
-from outlast.history._masks import BOOKKEEPING_FUNCTIONS
-from outlast.history.access import reads, with_function
+from outlast.history.access import BOOKKEEPING_FUNCTIONS, reads, with_function
 from outlast.history.history import History
 from outlast.history.op import I64, NEVER, Outcome
 from outlast.report.nodes import node_names, stretches

@@ -7,7 +7,7 @@ from typing import Final
 from outlast.checkers._lab_differences import DIFFERENCES_CHECK
 from outlast.checkers.base import Verdict
 from outlast.checkers.definition import LimitKind, definition_of
-from outlast.history._config_folder import configuration_folder
+from outlast.history.store import configuration_folder
 from outlast.history.wording import plural, rounded_seconds
 from outlast.report._figures import AVAILABILITY_OF
 from outlast.report._program import unobserved_failures

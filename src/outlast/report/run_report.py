@@ -22,8 +22,7 @@ from outlast.checkers.overload import figures as lateness_figures
 from outlast.checkers.overload import unsent_share
 from outlast.config.traits import traits_of
 from outlast.history._lab_differences import LabDifference, differences_in
-from outlast.history._masks import counted_once
-from outlast.history.access import with_function, writes
+from outlast.history.access import counted_once, with_function, writes
 from outlast.history.cluster_logs import ClusterLogs, stored_logs
 from outlast.history.differences import SettingDifference, stored_differences
 from outlast.history.documents import JSON, Documented, document_of

@@ -18,7 +18,7 @@ from outlast.clusters import lookup
 from outlast.config import ClusterSpec, DrillSpec
 from outlast.errors import ClusterError, OutlastError
 from outlast.faults import journal
-from outlast.faults._traits import TRACELESS
+from outlast.faults.registry import TRACELESS
 from outlast.run.kept_lab import KeptLab, faults_of
 from outlast.systems._kept_probes import keeping_probes
 from outlast.systems.base import Cluster, Progress, Role

@@ -11,8 +11,7 @@ from typing import Final
 from outlast._secrets import redacted, redacted_value, secrets_in
 from outlast.clusters.service_registry import service_of
 from outlast.config.serialise import to_document
-from outlast.history._config_folder import CONFIG_FOLDER
-from outlast.history.store import RunDocument
+from outlast.history.store import CONFIG_FOLDER, RunDocument
 from outlast.systems._configuration import patterns_of
 from outlast.systems.base import Cluster
 

@@ -14,9 +14,8 @@ from outlast.clusters.removal import take_down
 from outlast.config import ClusterSpec, DrillSpec
 from outlast.errors import ClusterError, OutlastError
 from outlast.faults import journal
-from outlast.faults._traits import TRACELESS
 from outlast.faults.base import Fault
-from outlast.faults.registry import fault
+from outlast.faults.registry import TRACELESS, fault
 from outlast.hosts.base import Lab
 from outlast.run.injections import OPERATIONS
 from outlast.run.load import CLIENT_HOST

@@ -16,8 +16,8 @@ from outlast.config.stored import stored_cluster
 from outlast.config.traits import traits_of
 from outlast.history.assessment import FindingKind
 from outlast.history.store import RunDocument
-from outlast.systems._setting_values import normalized_value
 from outlast.systems.assessment import ObservedSymptom
+from outlast.systems.defaults import normalized_value
 from outlast.systems.registry import SYSTEMS
 
 _NO_PRIMARY: Final = (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY)

@@ -8,12 +8,13 @@ start it, and transfer leadership.
 from __future__ import annotations
 
 from abc import abstractmethod
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from outlast.config.cluster import NodeSpec
 from outlast.errors import ClusterError, StalledError
 from outlast.history.history import NodeContent
 from outlast.moved import moved_names
+from outlast.systems.base import Cluster
 from outlast.systems.members import MOVE_TIMEOUT_S, MemberCluster, newest_leader
 from outlast.systems.wait import wait_for
 
@@ -126,3 +127,12 @@ class ConsensusCluster(MemberCluster):
 
 if not TYPE_CHECKING:
     __getattr__ = moved_names(__name__)
+
+
+@runtime_checkable
+class HasSeparateDcs(Protocol):
+    """A cluster that runs its DCS on dedicated hosts."""
+
+    def dcs_cluster(self) -> Cluster:
+        """Return the DCS as a cluster in the same lab. Raises UnavailableError if the DCS is too small to test."""
+        ...

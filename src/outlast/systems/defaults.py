@@ -12,9 +12,22 @@ from typing import Final
 
 from outlast._secrets import HIDDEN, redacted_value
 from outlast.history.differences import SettingDifference
-from outlast.systems._setting_values import normalized_value
 
 _SECTION_LINE: Final = re.compile(r"^(\S+) = '?(.*?)'?$", re.MULTILINE)
+_SWITCHES: Final = {
+    **dict.fromkeys(("on", "true", "yes", "y"), 1.0),
+    **dict.fromkeys(("off", "false", "no", "n"), 0.0),
+}
+_MILLISECONDS: Final = {
+    "us": 0.001,
+    "ms": 1,
+    "s": 1000,
+    "m": 60_000,
+    "min": 60_000,
+    "h": 3_600_000,
+    "d": 86_400_000,
+}
+_UNITS: Final = {"": 1, **_MILLISECONDS, "kb": 2**10, "mb": 2**20, "gb": 2**30, "mib": 2**20, "gib": 2**30}
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,3 +96,11 @@ def same_value(one: str, other: str) -> bool:
 def assignments(text: str) -> dict[str, str]:
     """Return the settings of a file that Outlast rendered as lines of ``name = value``."""
     return dict(_SECTION_LINE.findall(text))
+
+
+def normalized_value(value: str) -> float | str:
+    text = value.strip().lower()
+    amount = re.fullmatch(r"(-?[0-9]+(?:\.[0-9]+)?) ?([a-z]*)", text)
+    if amount and amount[2] in _UNITS:
+        return float(amount[1]) * _UNITS[amount[2]]
+    return _SWITCHES.get(text, text)

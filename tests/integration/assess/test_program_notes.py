@@ -12,7 +12,7 @@ from outlast.config.loader import stored_drill
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.plugins.postgres._failures.for_programs import ProgramCatalog
 from outlast.report._program import ProgramReport
-from outlast.systems._program_failures import AssessedProgram
+from outlast.systems.assessment import AssessedProgram
 
 ALL_CHECKED = ProgramReport(100, 0, 0, {}, (), None, None, "", "output.log")
 UNLOGGED = "the program's writes to the unlogged table carts"

@@ -1,7 +1,7 @@
 """The kind of an error in the JSON output does not reveal internal error classes."""
 
 from outlast.cli.failure import failure_of
-from outlast.config.formats._errors import UnknownFormatError
+from outlast.config.formats.base import UnknownFormatError
 from outlast.hosts.attached._start_errors import NoRelayError
 
 

@@ -26,7 +26,7 @@ from outlast.plugins._stack.arguments import is_cluster_file
 from outlast.plugins._stack.attached_argument import attached_by
 from outlast.plugins.postgres._failures.for_programs import ProgramCatalog
 from outlast.run.prepare import check_workloads, plan_drill
-from outlast.systems._program_failures import AssessedProgram
+from outlast.systems.assessment import AssessedProgram
 
 DEFAULT_CLUSTER: Final = "managed"
 _HONOURED: Final = (

@@ -6,7 +6,7 @@ import json
 import shutil
 from collections.abc import Sequence
 
-from outlast.cli._http_option import HTTP_KEY
+from outlast.cli.options import HTTP_KEY
 from outlast.config.loader import drill_document
 from outlast.config.overrides import parse_override
 from outlast.errors import ConfigError

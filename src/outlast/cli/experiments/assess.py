@@ -12,7 +12,6 @@ import click
 from click.core import ParameterSource
 
 from outlast.cli._differences import accept_option
-from outlast.cli._http_option import http_option
 from outlast.cli._report_files import check_outputs
 from outlast.cli.console import ERR
 from outlast.cli.experiments._assess_options import AssessOptions as AssessOptions
@@ -29,6 +28,7 @@ from outlast.cli.options import (
     OutputFile,
     bin_option,
     collect,
+    http_option,
     json_option,
     junit_option,
     profile_option,

@@ -13,7 +13,6 @@ import click
 
 from outlast.checkers.base import worst
 from outlast.cli._differences import accept_option
-from outlast.cli._http_option import HTTP_KEY, http_option
 from outlast.cli._report_files import check_outputs
 from outlast.cli.console import ERR, OUT, Reporter
 from outlast.cli.experiments._drill_options import DrillOptions as DrillOptions
@@ -28,6 +27,7 @@ from outlast.cli.experiments.by_dsn import allow_option, attaching, dsn_option
 from outlast.cli.experiments.verdict import show_run
 from outlast.cli.lab import live_view
 from outlast.cli.options import (
+    HTTP_KEY,
     OutputFile,
     RunOptions,
     as_it_is,
@@ -36,6 +36,7 @@ from outlast.cli.options import (
     duration_option,
     fast_forward_option,
     given,
+    http_option,
     image_option,
     json_option,
     junit_option,

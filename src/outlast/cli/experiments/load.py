@@ -28,8 +28,7 @@ from outlast.clusters import lookup
 from outlast.config import DrillSpec, WorkloadSpec
 from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError
-from outlast.history._masks import counted_once
-from outlast.history.access import reads, without_probes, writes
+from outlast.history.access import counted_once, reads, without_probes, writes
 from outlast.history.op import Outcome
 from outlast.run.conclude import RunResult
 from outlast.run.drill import run_drill

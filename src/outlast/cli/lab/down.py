@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.cli._precedence import takes_precedence
+from outlast.cli.conventions import takes_precedence
 from outlast.cli.options import json_option, lab_option
 from outlast.cli.output import asynchronous, print_json, say
 from outlast.clusters import lookup

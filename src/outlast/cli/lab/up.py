@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from outlast.cli._differences import accept_option
-from outlast.cli._precedence import takes_precedence
 from outlast.cli.console import OUT, Reporter
+from outlast.cli.conventions import takes_precedence
 from outlast.cli.lab import live_view
 from outlast.cli.lab.connection_line import connection_lines
 from outlast.cli.lab.status import node_documents

@@ -17,9 +17,9 @@ from outlast.checkers.base import Verdict
 from outlast.checkers.judge import CONSISTENCIES, DEFAULT_TIMEOUT_S
 from outlast.checkers.models import STRICT, model_names
 from outlast.checkers.offline import check as check_history
-from outlast.cli._precedence import takes_precedence
 from outlast.cli._report_files import check_overwrites
 from outlast.cli.console import ERR
+from outlast.cli.conventions import takes_precedence
 from outlast.cli.options import OutputFile, json_option
 from outlast.cli.output import EXIT_CODES, print_json, say, warn
 from outlast.clock import deadline_ns

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from outlast.errors import ConfigError
+
 DEPTH_MAX = 32
 """The maximum nesting depth. It is far more than Outlast's files need, and far below Python's recursion limit."""
 
@@ -32,3 +34,15 @@ class ReadError(Exception):
         super().__init__(message)
         self.message = message
         self.line = line
+
+
+class UnrenderedError(ConfigError):
+    """The file is an unrendered template: it contains a placeholder instead of a value."""
+
+    _has_own_kind = False
+
+
+class UnknownFormatError(ConfigError):
+    """No importer recognises a file."""
+
+    _has_own_kind = False

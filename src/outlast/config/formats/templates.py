@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.config.formats._errors import UnrenderedError
+from outlast.config.formats.base import UnrenderedError
 from outlast.config.formats.text import QUOTED, without_comment
 from outlast.errors import ConfigError
 

@@ -6,7 +6,7 @@ import re
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.formats._errors import UnknownFormatError
+from outlast.config.formats.base import UnknownFormatError
 from outlast.config.importers.base import At, Source
 from outlast.config.importers.importer import Importer
 from outlast.registry import Registry

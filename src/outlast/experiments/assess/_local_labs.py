@@ -22,7 +22,7 @@ from outlast.experiments.campaigns import _capacity
 from outlast.experiments.campaigns._forked_runs import ForkedProcess, ForkServer
 from outlast.experiments.campaigns.executor import LAB_BYTES, Executor
 from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.faults._traits import CPU_BOUND
+from outlast.faults.registry import CPU_BOUND
 from outlast.history._connections import CONNECTIONS_FILE
 from outlast.history.live import Live, read_live
 from outlast.systems.registry import system

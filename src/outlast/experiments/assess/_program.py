@@ -17,9 +17,9 @@ from outlast.experiments.assess.timeline import Document, timeline_of
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history._programs import HEADLINE
 from outlast.history.assessment import FindingKind
+from outlast.history.wording import sentence
 from outlast.report._program import UNCHECKED_LOCK
-from outlast.report._sentence import sentence
-from outlast.systems._program_failures import ProgramFailure
+from outlast.systems.assessment import ProgramFailure
 
 _PAST_LIMIT_S: Final = 6.0
 _KINDS: Final = {

@@ -9,7 +9,7 @@ from outlast.config import ClusterSpec
 from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError
 from outlast.experiments.assess._place import AssessedPlace
-from outlast.history._accepted import DOWNTIME_SUFFIX, accepted_names
+from outlast.history.assessment import DOWNTIME_SUFFIX, accepted_names
 from outlast.systems.assessment import FailureMode
 from outlast.systems.registry import system
 

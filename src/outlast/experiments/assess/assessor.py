@@ -66,8 +66,7 @@ from outlast.history.store import is_stored
 from outlast.history.wording import plural
 from outlast.report._versions import merged_versions, unobserved_in
 from outlast.run._shared_lab import needs_first_primary
-from outlast.systems._program_failures import AssessedProgram
-from outlast.systems.assessment import FailureMode
+from outlast.systems.assessment import AssessedProgram, FailureMode
 from outlast.systems.builds import build_folders
 from outlast.systems.registry import system
 

@@ -14,8 +14,13 @@ from outlast.experiments.assess._selection import FailureSelection
 from outlast.experiments.assess.experiment import Experiment
 from outlast.experiments.assess.objectives import is_within_rpo
 from outlast.experiments.assess.outcome import DATA_KINDS, RunOutcome
-from outlast.history._accepted import DOWNTIME_KINDS, DOWNTIME_SUFFIX
-from outlast.history.assessment import FindingKind, RecoveryObjectives, TimelineEvent
+from outlast.history.assessment import (
+    DOWNTIME_KINDS,
+    DOWNTIME_SUFFIX,
+    FindingKind,
+    RecoveryObjectives,
+    TimelineEvent,
+)
 from outlast.systems.assessment import ObservedSymptom, Remedy
 from outlast.systems.registry import system
 

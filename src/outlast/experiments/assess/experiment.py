@@ -10,13 +10,12 @@ from outlast.config import ClusterSpec, DrillSpec, TimelineEntry
 from outlast.experiments.assess._place import AssessedPlace
 from outlast.experiments.assess._selection import failures_of
 from outlast.faults._losses import BRIEF, LOSSES
-from outlast.faults._traits import CPU_BOUND
+from outlast.faults.registry import CPU_BOUND
 from outlast.routes.registry import outage_model, own_route, with_route
 from outlast.run.load import CLIENT_HOST
 from outlast.run.preflight import preflight
 from outlast.run.prepare import plan_drill
-from outlast.systems._program_failures import ProgramFailure
-from outlast.systems.assessment import FailureMode
+from outlast.systems.assessment import FailureMode, ProgramFailure
 
 _HELD_MAX: Final = 4.0
 """Limits how long a drill waits for recovery when the user's recovery time objective (RTO) is very long.

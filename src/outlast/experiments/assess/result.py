@@ -23,8 +23,7 @@ from outlast.experiments.assess.outcome import RunOutcome
 from outlast.history._lab_differences import LabDifference
 from outlast.history._review import REVIEW_KEY
 from outlast.history.assessment import AssessedFinding, FindingKind, TestedFailure, TriedRemedy, UntestedItem
-from outlast.history.wording import joined
-from outlast.report._sentence import sentence
+from outlast.history.wording import joined, sentence
 
 Ended = Literal["complete", "budget", "interrupted", "stopped"]
 

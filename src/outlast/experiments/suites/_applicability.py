@@ -13,8 +13,8 @@ from outlast.experiments.suites.definition import Suite, SuiteCheck
 from outlast.report.suite_report import MemberReport, SkippedReport
 from outlast.run.load import CLIENT_HOST
 from outlast.run.request import RunRequest
-from outlast.systems._separate_dcs import HasSeparateDcs
 from outlast.systems.base import CAPABILITIES, Cluster
+from outlast.systems.consensus import HasSeparateDcs
 from outlast.systems.safety import ConfinesLoad
 
 NEEDS_OWN_CLUSTER: Final = "this test needs its own cluster settings, so it cannot run in an existing lab"

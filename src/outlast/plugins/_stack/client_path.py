@@ -9,8 +9,8 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config._entry_host import ENTRY_HOST
 from outlast.config.cluster import ClusterSpec
+from outlast.config.drill import ENTRY_HOST
 from outlast.plugins._deployment.hosts import Stack, StackHost
 from outlast.plugins._deployment.model.deployment import Deployment
 from outlast.plugins._deployment.model.keepalived import keepalived_of

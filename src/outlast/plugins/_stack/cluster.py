@@ -35,7 +35,7 @@ from outlast.plugins.postgres._features.read_ports import ReadPort
 from outlast.plugins.postgres._features.servers import FeaturedServers
 from outlast.plugins.postgres.servers import views
 from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers._role_commit import ROLE_COMMIT
+from outlast.plugins.postgres.servers._commits import ROLE_COMMIT
 from outlast.plugins.postgres.servers._start_time import SERVER_START
 from outlast.plugins.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_TIMEOUT_MS, multi_host_dsn
 from outlast.plugins.postgres.servers.foreign_cluster import as_view, describe

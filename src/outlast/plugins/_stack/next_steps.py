@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-from outlast.config.formats._errors import UnrenderedError
+from outlast.config.formats.base import UnrenderedError
 from outlast.errors import ConfigError
 from outlast.plugins._deployment.discovery.file_names import rendered_paths
 from outlast.plugins._deployment.discovery.files import candidate_files

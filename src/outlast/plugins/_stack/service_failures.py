@@ -8,7 +8,7 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config._entry_host import ENTRY_HOST
+from outlast.config.drill import ENTRY_HOST
 from outlast.history.assessment import UntestedItem
 from outlast.plugins._deployment.formats.units import BY_HAND, listed_units
 from outlast.plugins._deployment.hosts import Stack

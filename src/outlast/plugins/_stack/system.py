@@ -13,8 +13,8 @@ from typing import cast
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config._entry_host import ENTRY_HOST
 from outlast.config.cluster import ClusterSpec
+from outlast.config.drill import ENTRY_HOST
 from outlast.config.serialise import to_document
 from outlast.errors import ConfigError, UnavailableError
 from outlast.extras import missing

@@ -138,7 +138,7 @@ class AttachedCluster(AttachedServers):
 
     def confine(self, config: WorkerConfig) -> WorkerConfig:
         """Adapt a worker's settings to this cluster: the user's own passwords, the rate limit and any pooler."""
-        from outlast.plugins.attached._rates import probe_rate_per_s
+        from outlast.plugins.attached.safety_limits import probe_rate_per_s
 
         return replace(
             config,

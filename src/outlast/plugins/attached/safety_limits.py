@@ -13,16 +13,16 @@ from urllib.parse import urlencode
 import psycopg
 
 from outlast.clock import now_ns, seconds_between
-from outlast.config import DrillSpec
+from outlast.config import DrillSpec, WorkloadSpec
 from outlast.errors import AbortedError, UnavailableError
 from outlast.faults import journal
 from outlast.history._connections import ConnectionWatch
 from outlast.history._server_names import note_servers
 from outlast.history.reading import live_counts
-from outlast.plugins.attached._rates import probe_rate_per_s, rate_beside_pinned
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.load_schema import SIZE_BYTES
 from outlast.plugins.attached.spec import LOAD_NAME, LOCAL, AbortWhen, AttachedSpec
+from outlast.plugins.postgres.clients.sql_load import pinned_rate_per_s
 from outlast.plugins.postgres.servers._start_time import SERVER_START
 from outlast.plugins.postgres.servers.views import fetch_within, standby_views, within
 from outlast.plugins.postgres.workloads.sql import NeedsSuperuser, Paced
@@ -226,3 +226,19 @@ async def check_alerts(abort_when: AbortWhen) -> None:
         raise AbortedError(f"aborted: cannot query Prometheus at {abort_when.prometheus}") from error
     if named := sorted(firing & set(abort_when.alerts) if abort_when.alerts else firing):
         raise AbortedError(f"aborted: Prometheus alerts are firing: {', '.join(named)}")
+
+
+def probe_rate_per_s(attached: AttachedSpec) -> float:
+    """Return the commits per second for the client that tests new connections: 1, but at most half of limits.rate."""
+    return 1.0 if attached.limits.rate_per_s is None else min(1.0, attached.limits.rate_per_s / 2)
+
+
+def rate_beside_pinned(spec: WorkloadSpec, cluster: Cluster, limit: float) -> float:
+    """Return the highest rate for a workload at which the total load stays within ``limit``.
+
+    The total includes the pinned clients, which each stay connected to one node and run in addition to the
+    workload's rate.
+    """
+    nodes, follow = len(cluster.spec.nodes), spec.clients.follow
+    each = pinned_rate_per_s(WORKLOADS[spec.name], cluster, replace(spec, rate_per_s=limit)) or 0.0
+    return max(limit - nodes * each, limit * follow / (follow + nodes)) if follow else limit / nodes

@@ -9,8 +9,7 @@ from collections.abc import Sequence
 
 from outlast.plugins.pg_auto_failover import settings
 from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS
-from outlast.plugins.postgres.editing._untested import untested
-from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange
+from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, untested
 
 
 class AutoctlEditor(ConfigEditor):

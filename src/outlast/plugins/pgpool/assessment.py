@@ -13,8 +13,8 @@ from typing import Final
 from outlast.config.drill import WATCHDOG_LEADER
 from outlast.history.assessment import FindingKind, UntestedItem
 from outlast.plugins.pgpool import settings
-from outlast.plugins.pgpool._numbers import stated_number
 from outlast.plugins.pgpool.section import PGPOOL
+from outlast.plugins.pgpool.settings import stated_number
 from outlast.plugins.postgres.failures import START_S, FailureCatalog, step
 from outlast.plugins.postgres.remedies import RemedyCatalog
 from outlast.systems.assessment import FailureMode, Remedy

@@ -6,9 +6,8 @@ from collections.abc import Iterator, Sequence
 
 from outlast.config.importers.base import Source
 from outlast.plugins.pgpool.settings import LEASE
-from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.conf_text import with_assignments
-from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, conf_value
+from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, conf_value, untested
 
 
 def _activation(change: SettingsChange) -> str:

@@ -11,9 +11,10 @@ from pathlib import Path
 from typing import Final, TypeGuard
 
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast.errors import ConfigError
 from outlast.hosts import certificates
+from outlast.plugins._deployment.formats.conf_units import as_number
 from outlast.plugins.pgpool._backend_numbers import renumbered_name, renumbered_value
-from outlast.plugins.pgpool._numbers import stated_number
 from outlast.plugins.pgpool.releases import release_of, renamed
 from outlast.plugins.pgpool.section import PGPOOL
 from outlast.plugins.postgres.servers.seed import SUPERUSER
@@ -363,3 +364,12 @@ def files(spec: ClusterSpec, balancer: ServiceSpec, passwords: Credentials) -> d
         PCP_CONF: f"{PCP_USER}:{hashlib.md5(pcp.encode(), usedforsecurity=False).hexdigest()}\n",
         PCP_PASSFILE: f"127.0.0.1:{PCP_PORT}:{PCP_USER}:{pcp}\n",
     }
+
+
+def stated_number(spec: ClusterSpec, name: str, default: int | str) -> int:
+    """Return a setting, or else ``default``. A duration such as ``1min`` is in seconds. Raises ConfigError."""
+    value = PGPOOL.of(spec).get(name, default)
+    number = as_number(value, "s")
+    if number is None:
+        raise ConfigError(f"pgpool.{name} must be an integer, got {value}")
+    return int(number)

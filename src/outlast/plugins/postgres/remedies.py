@@ -23,8 +23,8 @@ from outlast.history.wording import plural
 from outlast.plugins.postgres.failures import PROXIES, START_S, FailureCatalog
 from outlast.plugins.postgres.replication_mode import ReplicationMode
 from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
-from outlast.systems._setting_values import normalized_value
 from outlast.systems.assessment import ObservedSymptom, Remedy
+from outlast.systems.defaults import normalized_value
 from outlast.systems.registry import system
 
 STANDBY_TARGETS: Final = ("sync-standby", "one-standby")

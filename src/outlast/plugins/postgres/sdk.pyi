@@ -61,5 +61,5 @@ from outlast.plugins.postgres.editing.editor import SettingsChange as SettingsCh
 from outlast.plugins.postgres.editing.editor import Texts as Texts
 from outlast.plugins.postgres.editing.editor import conf_value as conf_value
 from outlast.plugins.postgres.editing.conf_text import with_assignments as with_assignments
-from outlast.plugins.postgres.editing._untested import untested as untested
+from outlast.plugins.postgres.editing.editor import untested as untested
 from outlast.plugins.postgres.importers.this_machine import ThisMachine as ThisMachine

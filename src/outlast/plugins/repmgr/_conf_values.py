@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import posixpath
 import shlex
 from typing import Final
@@ -30,3 +31,13 @@ def fence_command(pg_bindir: str, data_directory: str) -> str:
     """Return a shell command that stops a primary. ``%`` is escaped, because repmgrd expands it in the command."""
     arguments = [posixpath.join(pg_bindir, "pg_ctl"), "stop", "-m", "immediate", "-D", data_directory]
     return shlex.join(arguments).replace("%", "%%")
+
+
+def attempts_for_consensus(monitor_interval_s: int, reconnect_interval_s: int) -> int:
+    """Return the lowest ``reconnect_attempts`` that allows a failover with ``primary_visibility_consensus`` on.
+
+    The other nodes report a crashed primary as visible for two more monitoring intervals. An election within that
+    time cancels the failover permanently. A standby holds the election when its reconnect attempts run out, so the
+    attempts must outlast those two intervals. Source: repmgrd-physical.c, do_election.
+    """
+    return math.ceil(2 * monitor_interval_s / max(1, reconnect_interval_s)) + 1

@@ -9,8 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from outlast.history._accepted import DOWNTIME_KINDS, DOWNTIME_SUFFIX, accepted_names
-from outlast.history.assessment import Assessment, TestedFailure
+from outlast.history.assessment import (
+    DOWNTIME_KINDS,
+    DOWNTIME_SUFFIX,
+    Assessment,
+    TestedFailure,
+    accepted_names,
+)
 from outlast.report.assessment.findings import fails, is_intended_wait
 from outlast.report.assessment.wording import listed
 

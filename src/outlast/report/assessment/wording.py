@@ -6,7 +6,7 @@ import json
 from collections.abc import Mapping
 
 from outlast.history.wording import joined
-from outlast.report._sentence import sentence as sentence
+from outlast.history.wording import sentence as sentence
 
 
 def count(number: int, noun: str) -> str:

@@ -22,11 +22,10 @@ from outlast.checkers.causes.cause import Cause
 from outlast.checkers.definition import definition_of
 from outlast.checkers.durability.split_brain import two_writers
 from outlast.checkers.durability.writes import seconds_in
-from outlast.history._config_folder import configuration_folder
 from outlast.history._lab_differences import described
 from outlast.history.documents import JSON
 from outlast.history.history import History
-from outlast.history.store import RunDocument
+from outlast.history.store import RunDocument, configuration_folder
 from outlast.history.wording import joined, percent_beside, plural, seconds_beside
 from outlast.report.findings import CheckResult
 from outlast.report.html.axes import bytes_words

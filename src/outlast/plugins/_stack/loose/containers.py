@@ -21,11 +21,11 @@ from outlast.plugins._stack.loose.files import TRANSLATE, LooseFile
 from outlast.plugins._stack.loose.site import LooseSite, enable
 from outlast.plugins._stack.loose.stores import supply_store
 from outlast.plugins.compose.importer._images import IMAGE_DIRECTORY, VERSION_IN_PACKAGE, VERSION_IN_TAG
-from outlast.plugins.compose.importer._passwords import real_passwords
 from outlast.plugins.compose.importer.compose_files import load_project
 from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.long_form import Tree, as_list, as_mapping
 from outlast.plugins.compose.importer.purpose import SERVER, Classified, classify
+from outlast.plugins.compose.importer.variables import real_passwords
 
 _START: Final = "/etc/outlast/container.sh"
 _VARIABLES: Final = "/etc/outlast/container.env"

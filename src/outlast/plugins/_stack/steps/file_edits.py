@@ -18,7 +18,7 @@ from outlast.plugins._deployment.hosts import DATA_FILES, Stack, StackHost
 from outlast.plugins._stack.facts import host_facts
 from outlast.plugins._stack.patches import patched
 from outlast.plugins._stack.steps.shell import WORK_DIRECTORY, host_steps, saved
-from outlast.plugins.postgres.editing._secret_lines import hidden_lines
+from outlast.plugins.postgres.editing.diff import hidden_lines
 
 _START: Final = "(start of the file)"
 _END: Final = "(end of the file)"

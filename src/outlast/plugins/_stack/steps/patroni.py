@@ -28,8 +28,8 @@ from outlast.plugins._stack.steps.patroni_node import (
     patroni_version,
 )
 from outlast.plugins._stack.steps.shell import host_steps, saved
-from outlast.plugins.postgres.editing._caveats import NEED_RESTART
-from outlast.plugins.postgres.editing._secret_lines import holds_secret
+from outlast.plugins.postgres.editing._parameters import NEED_RESTART
+from outlast.plugins.postgres.editing.diff import holds_secret
 from outlast.plugins.postgres.editing.editor import PARAMETERS
 
 KeyPath = tuple[str, ...]

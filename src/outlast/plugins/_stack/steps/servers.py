@@ -12,7 +12,7 @@ from outlast.plugins._deployment.services import running, services_of
 from outlast.plugins._stack.facts import host_facts, is_on, logins
 from outlast.plugins._stack.steps.file_edits import FileEdit, edit_command
 from outlast.plugins._stack.steps.shell import WAIT_FOR, WORK_DIRECTORY, host_steps, saved
-from outlast.plugins.postgres.editing._caveats import ANY_STANDBY, NEED_RESTART
+from outlast.plugins.postgres.editing._parameters import ANY_STANDBY, NEED_RESTART
 from outlast.plugins.postgres.editing.postgresql_conf import STANDBY_NAMES
 
 _FUNCTIONS_FILE: Final = "postgres.sh"

@@ -11,7 +11,7 @@ from typing import Final
 
 from outlast.clusters import lookup
 from outlast.config import ClusterSpec
-from outlast.config._entry_host import ENTRY_HOST
+from outlast.config.drill import ENTRY_HOST
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.experiments.assess._place import (
     AwaitsOperatorError,

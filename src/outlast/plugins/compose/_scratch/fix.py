@@ -28,7 +28,7 @@ from outlast.plugins.compose._scratch.running_files import UNITS
 from outlast.plugins.compose._scratch.survey import SurveyedContainer
 from outlast.plugins.compose._scratch.tracing import LineEdits, ProjectSources
 from outlast.plugins.compose.importer.long_form import as_mapping
-from outlast.plugins.postgres.editing._caveats import NEED_RESTART
+from outlast.plugins.postgres.editing._parameters import NEED_RESTART
 from outlast.plugins.postgres.editing.diff import unified_diff
 
 _REDEPLOY: Final = (

@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from outlast.config.importers.base import At, Source, shown
-from outlast.plugins.compose.importer._passwords import is_hidden
 from outlast.plugins.compose.importer.compose_files import LoadedProject
 from outlast.plugins.compose.importer.container_files import (
     CONFIGURATION,
@@ -31,7 +30,7 @@ from outlast.plugins.compose.importer.shell import (
     here_documents,
     without_comments,
 )
-from outlast.plugins.compose.importer.variables import HIDDEN, Text, read_env_file
+from outlast.plugins.compose.importer.variables import HIDDEN, Text, is_hidden, read_env_file
 
 COPIES_MAX: Final = 64
 _DATA: Final = re.compile(

@@ -16,10 +16,9 @@ from pathlib import Path
 from typing import Final
 
 from outlast.config.importers.base import At, Source
-from outlast.plugins.compose.importer._passwords import is_hidden
 from outlast.plugins.compose.importer.long_form import Tree, as_mapping
 from outlast.plugins.compose.importer.shell import embedded, expand, split_words, without_comments
-from outlast.plugins.compose.importer.variables import Text
+from outlast.plugins.compose.importer.variables import Text, is_hidden
 
 _INSTRUCTION: Final = re.compile(
     r"^[ \t]*(FROM|ARG|ENV|COPY|ADD|WORKDIR|CMD|ENTRYPOINT|RUN)[ \t]+((?:\\[ \t]*\n\s*|.)*)",

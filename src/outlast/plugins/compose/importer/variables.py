@@ -6,15 +6,16 @@ Source: Compose specification, "Interpolation" and "Env_file format".
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
 from pathlib import Path
 from typing import Final
 
 from outlast.config.document import read_text
 from outlast.config.formats._env_syntax import ESCAPES, env_entries
 from outlast.config.formats.base import DEPTH_MAX
-from outlast.config.importers.base import At
-from outlast.plugins.compose.importer._passwords import is_hidden
+from outlast.config.importers.base import At, is_secret
 
 HIDDEN: Final = "hidden"
 """The placeholder for a password's value, which keeps passwords out of the import notes."""
@@ -28,6 +29,7 @@ The limit is needed because variables that refer to each other can double the le
 _NAME: Final = re.compile(r"[A-Za-z_]\w*", re.ASCII)
 _OPERATOR: Final = re.compile(r":?[-?+]")
 _ESCAPES: Final = {**ESCAPES, "$": "$$", '"': '"', "\\": "\\"}
+_HIDES: Final = ContextVar("hides_passwords", default=True)
 
 
 class Text(str):
@@ -133,3 +135,20 @@ def read_env_file(path: Path, known: Mapping[str, str], *, raw: bool = False) ->
         elif key in known:
             found[key] = Text(known[key], at)
     return found
+
+
+def is_hidden(name: str) -> bool:
+    return _HIDES.get() and is_secret(name)
+
+
+@contextmanager
+def real_passwords() -> Iterator[None]:
+    """Read a Compose project's passwords unmasked within a ``with`` block.
+
+    This is needed when a lab will run the project's own configuration, whose programs log in with those passwords.
+    """
+    token = _HIDES.set(False)
+    try:
+        yield
+    finally:
+        _HIDES.reset(token)

@@ -6,7 +6,7 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec
 from outlast.plugins.patroni.settings import may_lead, member_tags
-from outlast.plugins.postgres.editing._untested import untested
+from outlast.plugins.postgres.editing.editor import untested
 
 _EACH_STANDBY: Final = "On each standby in turn, restart {}, and wait until the standby streams again"
 _RESTART_PATRONI: Final = "systemctl restart UNIT"

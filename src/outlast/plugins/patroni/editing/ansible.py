@@ -20,8 +20,7 @@ from outlast.plugins.patroni.editing.files import (
 )
 from outlast.plugins.patroni.importers.ansible import is_ini
 from outlast.plugins.patroni.importers.inventory import RENDERED
-from outlast.plugins.postgres.editing._untested import untested
-from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value
+from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value, untested
 from outlast.plugins.postgres.editing.postgresql_conf import needs_restart
 
 _WATCHDOG_MODE = ("watchdog", "mode")

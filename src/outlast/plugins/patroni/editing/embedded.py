@@ -13,8 +13,7 @@ from outlast.plugins.compose.editing import recreate_step
 from outlast.plugins.patroni.editing._changes import enables_watchdog, parameter_checks, shared_and_own
 from outlast.plugins.patroni.editing._restarts import with_ctl_config
 from outlast.plugins.patroni.editing.files import PatroniEditor
-from outlast.plugins.postgres.editing._untested import untested
-from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts
+from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, untested
 
 _BLOCK: Final = re.compile(
     r"^( *)(\S.*: +(?:&\S+ +)?\|[-+]? *\n)((?: *\n)*(\1 +).*(?:\n+\4.*)*)", re.MULTILINE

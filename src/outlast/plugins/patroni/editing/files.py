@@ -29,12 +29,12 @@ from outlast.plugins.patroni.editing._changes import node_tags as node_tags
 from outlast.plugins.patroni.editing._changes import placed as placed
 from outlast.plugins.patroni.editing._changes import value_at as value_at
 from outlast.plugins.patroni.editing._restarts import restart_patroni, with_ctl_config
-from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.editor import (
     ConfigEditor,
     SettingsChange,
     Texts,
     option_value,
+    untested,
 )
 
 BOOTSTRAP_DCS: Final[Path] = ("bootstrap", "dcs")

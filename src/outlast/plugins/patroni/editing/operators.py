@@ -13,7 +13,6 @@ from outlast.config.importers.base import Source
 from outlast.plugins._deployment.formats.yaml_editing import mappings_in, with_values
 from outlast.plugins.patroni.editing.files import dynamic_settings, node_settings, placed, value_at
 from outlast.plugins.patroni.importers import cloudnative, pgo_values
-from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.editor import (
     PARAMETERS,
     ConfigEditor,
@@ -21,6 +20,7 @@ from outlast.plugins.postgres.editing.editor import (
     Texts,
     option_value,
     plain_value,
+    untested,
 )
 
 _CRUNCHY_TIMING: Final[Mapping[Path, str]] = {

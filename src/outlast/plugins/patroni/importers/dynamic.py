@@ -14,7 +14,6 @@ from pydantic import JsonValue
 from outlast.config.importers.base import At, shown
 from outlast.plugins._deployment.model.patroni_dynamic import DEFAULT_TIMING, effective_timing
 from outlast.plugins.etcd.section import ELECTION, OPTIONS
-from outlast.plugins.patroni.importers._synchronous import take_synchronous_mode
 from outlast.plugins.patroni.importers.servers import (
     hand_set_sync,
     is_template,
@@ -245,3 +244,20 @@ def warn_standby_cluster(draft: Draft, at: At) -> None:
         "this is a standby cluster, but the lab runs it as if it had been promoted. To test both sites, use the "
         "site-with-standby-cluster preset",
     )
+
+
+def take_synchronous_mode(draft: Draft, at: At, mode: str, settings: Mapping[str, JsonValue]) -> None:
+    """Record the mode ``on`` or ``quorum``, with the node count and strict mode from the dynamic ``settings``."""
+    count = parse_int(settings.get("synchronous_node_count"))
+    strict = bool(parse_bool(settings.get("synchronous_mode_strict")))
+    if mode == "quorum" and count is not None and count < 1 and not strict:
+        draft.warn(
+            at,
+            f"synchronous_node_count is {count}, so Patroni cannot form a quorum and may not fail over; the lab uses "
+            "sync=off",
+            about_sync=True,
+        )
+        take_sync(draft, at, "off")
+    else:
+        # In every other case, Patroni picks one standby even if the count is 0.
+        take_sync(draft, at, mode, count=count or 1, strict=strict)

@@ -20,9 +20,8 @@ from outlast.plugins._deployment.formats.patroni import parse_watchdog_mode
 from outlast.plugins._deployment.formats.values import switch
 from outlast.plugins.patroni.importers._duplicate_keys import last_key_wins
 from outlast.plugins.patroni.importers._quoted_tags import warn_of_quoted_tag, with_quoted_tags
-from outlast.plugins.patroni.importers._synchronous import take_synchronous_mode
 from outlast.plugins.patroni.importers._wiring import check_wiring
-from outlast.plugins.patroni.importers.dynamic import KEYS, defaults
+from outlast.plugins.patroni.importers.dynamic import KEYS, defaults, take_synchronous_mode
 from outlast.plugins.patroni.importers.dynamic import dynamic as dynamic
 from outlast.plugins.patroni.importers.dynamic import timing as timing
 from outlast.plugins.patroni.importers.servers import YOUR_PROGRAM, is_template, live_config, local_section

@@ -17,8 +17,7 @@ from outlast.plugins.postgres._endpoint import ENDPOINT, endpoint_of
 from outlast.plugins.postgres._failures.steps import START_S, WATCH_S, Step, step
 from outlast.routes.base import services_of
 from outlast.routes.registry import DEFAULT_ROUTE, with_route
-from outlast.systems._program_failures import ProgramFailure
-from outlast.systems.assessment import FailureMode
+from outlast.systems.assessment import FailureMode, ProgramFailure
 from outlast.systems.registry import system
 
 ALLOWANCE_S: Final = 30.0

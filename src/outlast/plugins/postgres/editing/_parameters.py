@@ -5,6 +5,7 @@ The result does not depend on which configuration file holds the parameters.
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
 from pydantic import JsonValue
@@ -12,6 +13,14 @@ from pydantic import JsonValue
 from outlast.plugins.postgres.editing.editor import SettingsChange
 
 STANDBY_NAMES: Final = "synchronous_standby_names"
+NEED_RESTART: Final = re.compile(
+    r"wal_(level|log_hints|buffers)|hot_standby|archive_mode|shared_\w+|track_commit_timestamp"
+    r"|max_(connections|wal_senders|replication_slots|worker_processes|prepared_transactions|locks_per_transaction)"
+)
+ANY_STANDBY: Final = (
+    "A * in synchronous_standby_names matches any WAL receiver. If pg_receivewal or a logical subscriber connects too, "
+    "list the standbys' application names instead."
+)
 
 
 def changed_parameters(change: SettingsChange, standbys: str = "*") -> dict[str, JsonValue]:

@@ -6,8 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from outlast.config.importers.base import Source
 from outlast.plugins._deployment.formats.pgbouncer import with_general_setting
-from outlast.plugins.postgres.editing._untested import untested
-from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value
+from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value, untested
 
 
 class PgbouncerEditor(ConfigEditor):

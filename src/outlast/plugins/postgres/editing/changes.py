@@ -24,7 +24,6 @@ from outlast.errors import ConfigError
 from outlast.history.assessment import ConfigChange
 from outlast.plugins._deployment.formats.errors import NotEditableError
 from outlast.plugins._deployment.formats.values import switch
-from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.diff import unified_diff, with_text
 from outlast.plugins.postgres.editing.editor import (
     EDITORS,
@@ -34,6 +33,7 @@ from outlast.plugins.postgres.editing.editor import (
     falls_back,
     option_value,
     plain_value,
+    untested,
 )
 from outlast.plugins.postgres.system import PostgresSystem
 from outlast.systems.registry import system

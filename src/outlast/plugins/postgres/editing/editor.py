@@ -21,6 +21,7 @@ SYNC_PATHS: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_stand
 
 Texts = Mapping[str, str]
 """The text of each file after an edit, by the file's name."""
+UNTESTED: Final = "(untested)"
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,3 +131,8 @@ def option_value(value: JsonValue) -> str:
     return (
         str(value) if is_word and str(value).lower() not in ("true", "false", "null") else json.dumps(value)
     )
+
+
+def untested(step: str) -> str:
+    """Prefix a manual step with "(untested)". Use it for steps that no test runs on a real cluster."""
+    return step if step.startswith(UNTESTED) else f"{UNTESTED} {step}"

@@ -13,8 +13,7 @@ from outlast.plugins.postgres.editing._haproxy_backends import (
     edits_of_backends,
     option_text,
 )
-from outlast.plugins.postgres.editing._untested import untested
-from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts
+from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, untested
 
 _RELOAD: Final = untested(
     "Reload every HAProxy instance. Open sessions get the change only when they reconnect. If its unit has the usual "

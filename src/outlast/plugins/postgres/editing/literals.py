@@ -7,8 +7,14 @@ from collections.abc import Iterator, Sequence
 
 from outlast.config.importers.base import Source
 from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins.postgres.editing._untested import untested
-from outlast.plugins.postgres.editing.editor import EDITORS, ConfigEditor, SettingsChange, Texts, plain_value
+from outlast.plugins.postgres.editing.editor import (
+    EDITORS,
+    ConfigEditor,
+    SettingsChange,
+    Texts,
+    plain_value,
+    untested,
+)
 
 _LAST_VALUE = re.compile(r"""^([^#]*?[=:]\s*["']?)[\w.]+(["']?\s*(?:#.*)?)$""")
 

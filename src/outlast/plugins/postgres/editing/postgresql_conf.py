@@ -7,10 +7,13 @@ from typing import Final
 
 from outlast.config.importers.base import Source
 from outlast.plugins._deployment.formats.conf import AUTO_CONF, parse_conf
-from outlast.plugins.postgres.editing._caveats import ANY_STANDBY, NEED_RESTART
+from outlast.plugins.postgres.editing._parameters import (
+    ANY_STANDBY,
+    NEED_RESTART,
+    changed_parameters,
+    flush_steps,
+)
 from outlast.plugins.postgres.editing._parameters import STANDBY_NAMES as STANDBY_NAMES
-from outlast.plugins.postgres.editing._parameters import changed_parameters, flush_steps
-from outlast.plugins.postgres.editing._untested import untested
 from outlast.plugins.postgres.editing.conf_text import with_assignments
 from outlast.plugins.postgres.editing.editor import (
     EDITORS,
@@ -20,6 +23,7 @@ from outlast.plugins.postgres.editing.editor import (
     Texts,
     conf_value,
     falls_back,
+    untested,
 )
 
 _NEVER_FALLS_BACK: Final = (

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from outlast.config.cluster import ClusterSpec
 from outlast.config.document import dotted
-from outlast.config.formats._errors import UnknownFormatError
+from outlast.config.formats.base import UnknownFormatError
 from outlast.config.importers.base import Action, At, ImportNote, Source
 from outlast.config.importers.importer import Importer, ReadsTogether
 from outlast.config.importers.registry import importer_of

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from outlast.config.formats._errors import UnrenderedError
+from outlast.config.formats.base import UnrenderedError
 from outlast.config.formats.templates import placeholder_in, placeholder_on_line, unfilled
 from outlast.config.importers.base import Action, At, ImportNote, Source, is_secret
 from outlast.errors import ConfigError

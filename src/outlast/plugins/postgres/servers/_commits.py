@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from psycopg import sql
+
 from outlast.config import ClusterSpec
 from outlast.plugins.postgres.section import POSTGRESQL
 
@@ -14,6 +16,13 @@ WRITE: Final = "SELECT txid_current()"
 # when the clock steps back. FLUSHED_WRITE also writes a WAL message, which makes the backend flush the commit
 # itself.
 FLUSHED_WRITE: Final = f"{WRITE} FROM pg_logical_emit_message(true, 'outlast', '')"
+ROLE_COMMIT: Final = sql.SQL("""
+SELECT split_part(setting, '=', 2) FROM pg_db_role_setting, unnest(setconfig) AS setting
+WHERE split_part(setting, '=', 1) = 'synchronous_commit'
+  AND setrole IN (0, (SELECT oid FROM pg_roles WHERE rolname = {user}))
+  AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = {database}))
+ORDER BY setrole = 0, setdatabase = 0 LIMIT 1
+""")
 
 
 def durability(synchronous_commit: str, synchronous_standby_names: str) -> str:

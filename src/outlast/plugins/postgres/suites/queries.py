@@ -20,7 +20,7 @@ from outlast.errors import ClusterError, HostError
 from outlast.experiments.suites.suite import Stage, expect
 from outlast.experiments.suites.toolkit import primary, standbys, within_limit
 from outlast.plugins.postgres.servers import contents
-from outlast.plugins.postgres.servers._role_commit import ROLE_COMMIT
+from outlast.plugins.postgres.servers._commits import ROLE_COMMIT
 from outlast.plugins.postgres.servers.probed import ProbedServers
 from outlast.plugins.postgres.servers.views import COMMIT_SETTING, IS_PRIMARY, Connection, within
 from outlast.run._timeout_cause import timeout_cause

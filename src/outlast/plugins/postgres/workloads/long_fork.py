@@ -21,9 +21,8 @@ from typing import ClassVar, Final
 
 from outlast.clock import now_ns
 from outlast.history.op import NONE
-from outlast.plugins.postgres.workloads._payloads import payload_text
 from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.plugins.postgres.workloads.micro_ops import number
+from outlast.plugins.postgres.workloads.micro_ops import number, payload_text
 from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
 from outlast.workloads.base import Answers, Invocation, Options, Txn
 from outlast.workloads.parameters import Parameter, small_int

@@ -10,13 +10,13 @@ detect. The keys of the reads stay in random order.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Iterator, Mapping
 from random import Random
 from typing import Final
 
 from outlast.clock import now_ns
 from outlast.history.op import NONE
-from outlast.plugins.postgres.workloads._payloads import payload_text
 from outlast.plugins.postgres.workloads.base import READERS
 from outlast.plugins.postgres.workloads.sql import TxnStep
 from outlast.workloads.base import Answers, Invocation, Options, Txn, small_number
@@ -81,3 +81,7 @@ def _teller(mops: list[list[object]], read: Callable[[bytes | None], object]) ->
 def number(value: int) -> bytes:
     """Encode an integer as a statement parameter."""
     return b"%d" % value
+
+
+def payload_text(mops: list[list[object]]) -> str:
+    return json.dumps(mops, separators=(",", ":"))

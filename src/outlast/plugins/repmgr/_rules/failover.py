@@ -12,7 +12,7 @@ from outlast.plugins._deployment.model.program_files import ScriptCall
 from outlast.plugins._deployment.model.repmgr import RepmgrNode
 from outlast.plugins._deployment.releases import is_older
 from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.repmgr._consensus import attempts_for_consensus
+from outlast.plugins.repmgr._conf_values import attempts_for_consensus
 
 _MODES: Final = ("automatic", "manual")
 _SLOW_S: Final = 60
