@@ -1,1 +1,0 @@
-"""Reads a Docker Compose project as a cluster."""
