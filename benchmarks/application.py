@@ -11,17 +11,17 @@ import shutil
 import statistics
 
 from benchmarks.case import Case
-from outlast.clusters import lifecycle
-from outlast.config import DrillSpec, load_cluster
-from outlast.hosts.base import Program
-from outlast.plugins.postgres.builds._clients import client_bin_dir
-from outlast.routes.registry import route
-from outlast.run.drill import run_drill
-from outlast.run.prepare import plan_drill, prepare_drill
-from outlast.run.request import RunRequest
-from outlast.systems.base import Cluster, Role
-from outlast.systems.credentials import PASSFILE
-from outlast.workloads.config import CLIENT_HOST
+from outlast._internal.base.config import DrillSpec, load_cluster
+from outlast._internal.drill.run.drill import run_drill
+from outlast._internal.drill.run.prepare import plan_drill, prepare_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.drill.workloads.config import CLIENT_HOST
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.interfaces.base import Cluster, Role
+from outlast._internal.lab.interfaces.credentials import PASSFILE
+from outlast._internal.lab.routes.registry import route
+from outlast._internal.postgres.builds.clients import client_bin_dir
 
 SECONDS = 12
 PAIRS = 10

@@ -28,16 +28,16 @@ import psutil
 
 from benchmarks.case import Case
 from benchmarks.machine import clocks
-from outlast.errors import ConfigError, HarnessError
-from outlast.history.live import Live, read_live
-from outlast.hosts.state import RUNS
+from outlast._internal.base.errors import ConfigError, HarnessError
+from outlast._internal.lab.hosts.state import RUNS
+from outlast._internal.results.history.live import Live, read_live
 
 FILES: Final = Path(__file__).with_name("sound_cluster")
 SERIAL: Final = "--jobs 1"
 PEER: Final = "OUTLAST_BENCH_PEER"
 ONLY: Final = "OUTLAST_BENCH_ONLY"
 ROUNDS: Final = "OUTLAST_BENCH_ROUNDS"
-OWN_PROGRAM: Final = (sys.executable, "-m", "outlast.cli.main")
+OWN_PROGRAM: Final = (sys.executable, "-m", "outlast._internal.frontends.cli.main")
 FIGURES: Final = (
     ("wall time for each failure", "wall_each_s", "s"),
     ("CPU time for each failure", "cpu_each_s", "s"),

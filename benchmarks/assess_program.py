@@ -19,8 +19,8 @@ from typing import Final
 from benchmarks.assess import OWN_PROGRAM, PEER
 from benchmarks.case import Case
 from benchmarks.machine import clocks
-from outlast.errors import ConfigError, HarnessError
-from outlast.hosts.state import RUNS
+from outlast._internal.base.errors import ConfigError, HarnessError
+from outlast._internal.lab.hosts.state import RUNS
 
 COST_TIMEOUT_S: Final = 1200
 SETUP: Final = "psql -c 'CREATE TABLE orders (id int PRIMARY KEY)'"

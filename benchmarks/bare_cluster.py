@@ -18,7 +18,7 @@ from pathlib import Path
 import psycopg
 
 from benchmarks.bare_postgres import free_port, unprivileged
-from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast._internal.postgres.builds.install import PostgresInstall
 
 _SETTINGS = (
     "listen_addresses = '127.0.0.1'\nunix_socket_directories = ''\nwal_level = replica\nmax_wal_senders = 12\n"

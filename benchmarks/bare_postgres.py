@@ -16,7 +16,7 @@ from pathlib import Path
 
 import psycopg
 
-from outlast.clock import deadline_ns, seconds_until
+from outlast._internal.base.clock import deadline_ns, seconds_until
 from raftlog.testing.ports import free_ports
 
 _START_TIMEOUT_S = 30.0

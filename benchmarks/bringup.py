@@ -16,18 +16,18 @@ from pathlib import Path
 
 from benchmarks.bare_cluster import bare_cluster
 from benchmarks.case import Case
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters import lifecycle
-from outlast.config import load_cluster
-from outlast.errors import UnavailableError
-from outlast.hosts.runtimes import NETNS
-from outlast.plugins.pg_auto_failover import keeper
-from outlast.plugins.pgpool.system import TOOLS
-from outlast.plugins.postgres.builds.install import PostgresInstall, find
-from outlast.plugins.postgres.servers.seed import seed_path
-from outlast.plugins.repmgr import settings as repmgr
-from outlast.systems.programs import missing
-from outlast.systems.registry import system
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.hosts.runtimes import NETNS
+from outlast._internal.lab.interfaces.programs import missing
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres.builds.install import PostgresInstall, find
+from outlast._internal.postgres.servers.seed import seed_path
+from outlast._internal.systems.pg_auto_failover import keeper
+from outlast._internal.systems.pgpool.system import TOOLS
+from outlast._internal.systems.repmgr import settings as repmgr
 
 PRESETS = {"patroni-3": "patroni", "six-node": "six-node"}
 ROUNDS = 5

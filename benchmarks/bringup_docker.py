@@ -14,10 +14,10 @@ from pathlib import Path
 from benchmarks.bringup import PRESETS, Turn, our_turn
 from benchmarks.case import Case
 from benchmarks.plain_compose import Project, with_ports
-from outlast.clock import now_ns, seconds_between
-from outlast.config import ClusterSpec, load_cluster
-from outlast.hosts.runtimes import DOCKER
-from outlast.plugins.compose.export.project import compose_project
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.lab.hosts.runtimes import DOCKER
+from outlast._internal.monitoring.compose_export.project import compose_project
 
 ROUNDS = 3
 PEER = "docker compose"

@@ -18,11 +18,11 @@ from scipy.stats import ks_2samp
 from benchmarks import failover
 from benchmarks.case import Case
 from benchmarks.machine import clocks
-from outlast.config import load_drill
-from outlast.experiments.campaigns.campaign import Campaign, Until
-from outlast.experiments.campaigns.workers import WorkerExecutor, runs_per_core
-from outlast.history.campaigns import CampaignPlan, CampaignRun, CampaignStore
-from outlast.report.campaign_report import campaign_report
+from outlast._internal.base.config import load_drill
+from outlast._internal.experiments.campaigns.campaign import Campaign, Until
+from outlast._internal.experiments.campaigns.workers import WorkerExecutor, runs_per_core
+from outlast._internal.results.history.campaigns import CampaignPlan, CampaignRun, CampaignStore
+from outlast._internal.results.report.campaign_report import campaign_report
 
 PLAN = CampaignPlan("bench", ((),), ("drill", "primary-power-off", "--profile", "fast"), 1, "", "", "")
 SINGLES = 3

@@ -25,11 +25,11 @@ from typing import Any
 import numpy as np
 
 from benchmarks.case import Case
-from outlast.errors import ConfigError
-from outlast.history.exports.rows import value_at
-from outlast.history.op import Outcome
-from outlast.testing.simulated_history import list_append_history, register_history
-from outlast.testing.simulated_objects import concurrent_history
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.results.history.exports.rows import value_at
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.testing.simulated_history import list_append_history, register_history
+from outlast._internal.testing.simulated_objects import concurrent_history
 
 _LOOP = "import json, sys\nevents = []\nfor line in open(sys.argv[1]):\n    events.append(json.loads(line))"
 _HISTORIES = (  # name, model, the files that are measured
@@ -64,7 +64,9 @@ def cases() -> list[Case]:
 
 def _measured(file: Path, model: str, loop_s: float) -> list[Case]:
     start_s = time.monotonic()
-    cpu_s, peak_bytes, output = _run("-m", "outlast.cli.main", "check", "--json", "--model", model, str(file))
+    cpu_s, peak_bytes, output = _run(
+        "-m", "outlast._internal.frontends.cli.main", "check", "--json", "--model", model, str(file)
+    )
     wall_s = time.monotonic() - start_s
     checker_s = sum(check["elapsed_s"] for check in json.loads(output)["checks"])
     name = file.name.replace(".", "-")

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
-from outlast.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.base import Finding, Verdict
 
 
 def best_s(

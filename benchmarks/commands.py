@@ -20,8 +20,8 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.case import Case
-from outlast.clock import now_ns, seconds_between
-from outlast.plugins.postgres.builds.install import find
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.postgres.builds.install import find
 
 ROUNDS = 9
 LAB = "bench"

@@ -11,9 +11,9 @@ from distributed import Client, LocalCluster
 
 from benchmarks.campaign import PLAN
 from benchmarks.case import Case
-from outlast.experiments.campaigns.campaign import Campaign, Until
-from outlast.experiments.campaigns.dask_executor import RESOURCE, DaskExecutor
-from outlast.history.campaigns import CampaignStore
+from outlast._internal.experiments.campaigns.campaign import Campaign, Until
+from outlast._internal.experiments.campaigns.dask_executor import RESOURCE, DaskExecutor
+from outlast._internal.results.history.campaigns import CampaignStore
 
 
 def cases() -> list[Case]:

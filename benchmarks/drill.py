@@ -23,10 +23,10 @@ import psutil
 
 from benchmarks.case import Case
 from benchmarks.machine import clocks
-from outlast.errors import HarnessError
-from outlast.history.live import read_live
-from outlast.hosts import state
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HarnessError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts import state
+from outlast._internal.results.history.live import read_live
 
 ARGUMENTS: Final = ("drill", "primary-power-off", "--profile", "fast", "--json")
 RUNS: Final = 3
@@ -73,7 +73,12 @@ def cases(runs: int = RUNS) -> list[Case]:
 
 def _run() -> DrillCost:
     """Run the drill once. Raises HarnessError unless it passes, because the cost of a failed run is not comparable."""
-    command = [sys.executable, "-c", "from outlast.cli.main import main; main()", *ARGUMENTS]
+    command = [
+        sys.executable,
+        "-c",
+        "from outlast._internal.frontends.cli.main import main; main()",
+        *ARGUMENTS,
+    ]
     with tempfile.TemporaryDirectory() as runs, tempfile.TemporaryFile() as out:
         others, before = set(psutil.pids()), clocks()
         own_s: dict[int, float] = {}

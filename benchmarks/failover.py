@@ -12,8 +12,8 @@ from pathlib import Path
 
 from benchmarks.case import Case
 from benchmarks.machine import clocks
-from outlast.errors import HarnessError
-from outlast.experiments.campaigns.workers import WorkerExecutor
+from outlast._internal.base.errors import HarnessError
+from outlast._internal.experiments.campaigns.workers import WorkerExecutor
 
 ARGUMENTS = ("drill", "primary-power-off", "--profile", "fast", "--fast-forward")
 RUNS = 3

@@ -16,10 +16,10 @@ from pathlib import Path
 
 from benchmarks.case import Case
 from benchmarks.faults_idle import cost_while_idle
-from outlast.hosts.base import Host, Program
-from outlast.hosts.netns.lab import NetnsLab
-from outlast.hosts.state import labs_folder
-from outlast.net.base import CUT, Conditions, Rule
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.hosts.netns.lab import NetnsLab
+from outlast._internal.lab.hosts.state import labs_folder
+from outlast._internal.lab.net.base import CUT, Conditions, Rule
 
 DELAY_MS = 100.0
 PACKETS_PER_S = 36_000

@@ -20,21 +20,21 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from benchmarks.case import Case
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters import lifecycle
-from outlast.config import ClientsSpec, WorkloadSpec, load_cluster
-from outlast.errors import ConfigError
-from outlast.faults import journal
-from outlast.faults.base import with_defaults
-from outlast.faults.network.net_fault import NetFault
-from outlast.faults.registry import faults
-from outlast.history.op import Outcome
-from outlast.history.reading import read_ops
-from outlast.hosts.residue import take_census
-from outlast.hosts.state import runs_folder
-from outlast.run.load import Load
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.config import ClientsSpec, WorkloadSpec, load_cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import with_defaults
+from outlast._internal.drill.faults.network.net_fault import NetFault
+from outlast._internal.drill.faults.registry import faults
+from outlast._internal.drill.run.load import Load
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.hosts.residue import take_census
+from outlast._internal.lab.hosts.state import runs_folder
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_until_ready
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.reading import read_ops
 
 LOAD = WorkloadSpec(name="append", clients=ClientsSpec(follow=8))
 WIRES = "lab-wires"

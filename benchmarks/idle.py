@@ -7,10 +7,10 @@ import os
 from pathlib import Path
 
 from benchmarks.case import Case
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters import lifecycle, lookup
-from outlast.config import load_cluster
-from outlast.hosts.residue import take_census
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.hosts.residue import take_census
 
 SETTLE_S = 5.0
 

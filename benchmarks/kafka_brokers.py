@@ -18,7 +18,7 @@ from pathlib import Path
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
 
-from outlast.hosts.state import cache_folder
+from outlast._internal.lab.hosts.state import cache_folder
 from raftlog.testing.local_cluster import free_ports, wait_for
 
 VERSION = "4.3.1"

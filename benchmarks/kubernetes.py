@@ -24,16 +24,16 @@ from psycopg.conninfo import make_conninfo
 
 from benchmarks.case import Case
 from benchmarks.outage import acked, gap_s
-from outlast.clock import now_ns
-from outlast.clusters import lookup
-from outlast.config import ClientsSpec, WorkloadSpec
-from outlast.errors import UnavailableError
-from outlast.hosts.state import runs_folder
-from outlast.plugins.kubernetes.cluster import ManagedKubernetesCluster
-from outlast.run.load import Load
-from outlast.systems.safety import in_use
-from outlast.systems.wait import wait_for, wait_until_ready
-from outlast.workloads import WORKLOADS
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config import ClientsSpec, WorkloadSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.drill.run.load import Load
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.state import runs_folder
+from outlast._internal.lab.interfaces.safety import in_use
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
+from outlast._internal.places.kubernetes.cluster import ManagedKubernetesCluster
 
 ROUNDS: Final = 3
 FAULTS: Final = {"switchover": ROUNDS, "pod deleted": ROUNDS, "node killed": 1}
@@ -95,7 +95,10 @@ def _attach_s(url: str, file: Path) -> float:
     words = ["attach", url, "--out", str(file), "--allow", "load", "--allow", "switchover"]
     began = time.monotonic()
     done = subprocess.run(
-        [sys.executable, "-m", "outlast.cli.main", *words], capture_output=True, text=True, timeout=TIMEOUT_S
+        [sys.executable, "-m", "outlast._internal.frontends.cli.main", *words],
+        capture_output=True,
+        text=True,
+        timeout=TIMEOUT_S,
     )
     if done.returncode:
         raise UnavailableError(f"outlast attach failed: {done.stderr.strip()}")

@@ -17,14 +17,14 @@ from pathlib import Path
 
 from benchmarks.case import Case
 from benchmarks.checking import best_s, with_peak
-from outlast.checkers.base import Verdict
-from outlast.checkers.judge import judge
-from outlast.errors import UnavailableError
-from outlast.history.formats import MODEL_OF, read_history
-from outlast.history.history import History
-from outlast.history.op import Ops
-from outlast.testing.simulated_history import distinct_history, register_history
-from outlast.testing.simulated_objects import concurrent_history
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.checkers.judge import judge
+from outlast._internal.results.history.formats import MODEL_OF, read_history
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Ops
+from outlast._internal.testing.simulated_history import distinct_history, register_history
+from outlast._internal.testing.simulated_objects import concurrent_history
 
 N = 100_000
 _PROGRAM = "porcupine.test"

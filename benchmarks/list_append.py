@@ -10,10 +10,10 @@ from functools import partial
 
 from benchmarks.case import Case
 from benchmarks.checking import best_s, proc_bytes, with_peak
-from outlast.checkers.transactions.check import ListAppend, RwRegister
-from outlast.clock import deadline_ns
-from outlast.history.txn import transactions
-from outlast.testing.simulated_history import list_append_history, serial_history
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.results.checkers.transactions.check import ListAppend, RwRegister
+from outlast._internal.results.history.txn import transactions
+from outlast._internal.testing.simulated_history import list_append_history, serial_history
 
 _GB = 10**9
 

@@ -14,12 +14,12 @@ from pathlib import Path
 
 from benchmarks.case import Case
 from benchmarks.idle import SETTLE_S
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters import lifecycle, lookup
-from outlast.config import load_cluster
-from outlast.hosts.residue import take_census
-from outlast.plugins.monitoring.exporter_service import ROLE
-from outlast.plugins.monitoring.services import MONITORING_KINDS, with_monitoring
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.hosts.residue import take_census
+from outlast._internal.monitoring.exporter_service import ROLE
+from outlast._internal.monitoring.services import MONITORING_KINDS, with_monitoring
 
 NODES = "six-node"
 ANSWERS = 30

@@ -18,20 +18,20 @@ from typing import Final
 import numpy as np
 
 from benchmarks.case import Case
-from outlast.clock import deadline_ns, now_ns
-from outlast.clusters import lifecycle
-from outlast.clusters.service_registry import start_member
-from outlast.config import ClusterSpec, WorkloadSpec, load_cluster
-from outlast.errors import OutlastError, UnavailableError
-from outlast.history.op import Outcome
-from outlast.history.reading import live_counts, read_ops
-from outlast.hosts.state import runs_folder
-from outlast.routes.registry import with_route
-from outlast.run.load import Load
-from outlast.systems.base import Cluster
-from outlast.systems.registry import system
-from outlast.systems.wait import wait_for, wait_until_ready
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import deadline_ns, now_ns
+from outlast._internal.base.config import ClusterSpec, WorkloadSpec, load_cluster
+from outlast._internal.base.errors import OutlastError, UnavailableError
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.run.load import Load
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.clusters.service_registry import start_member
+from outlast._internal.lab.hosts.state import runs_folder
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
+from outlast._internal.lab.routes.registry import with_route
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.reading import live_counts, read_ops
 
 WORKLOADS: Final = {"libpq": "append", "haproxy": "set", "pgbouncer": "counter"}
 _SERVICES: Final = {"patroni": "[]", "pg_auto_failover": "[{name: monitor, kind: monitor}]"}

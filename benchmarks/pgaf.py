@@ -7,10 +7,10 @@ import sys
 from pathlib import Path
 
 from benchmarks.case import Case
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import HarnessError
-from outlast.plugins.pg_auto_failover.pgaf.interpreter import TIMEOUT_S
-from outlast.plugins.pg_auto_failover.pgaf.language import PgafCommand, load_pgaf
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import HarnessError
+from outlast._internal.systems.pg_auto_failover.pgaf.interpreter import TIMEOUT_S
+from outlast._internal.systems.pg_auto_failover.pgaf.language import PgafCommand, load_pgaf
 
 EXAMPLE = Path(__file__).parents[1] / "examples" / "power-failure.pgaf"
 
@@ -19,7 +19,7 @@ def cases() -> list[Case]:
     """Run the specification once, as a user would. It takes about 30 seconds."""
     allowed_s = sum(_allowed_s(command) for _, commands in load_pgaf(EXAMPLE).steps for command in commands)
     start = now_ns()
-    argv = [sys.executable, "-m", "outlast.cli.main", "drill", str(EXAMPLE)]
+    argv = [sys.executable, "-m", "outlast._internal.frontends.cli.main", "drill", str(EXAMPLE)]
     done = subprocess.run(argv, capture_output=True, text=True, check=False)
     if done.returncode:
         raise HarnessError(f"{EXAMPLE.name} did not pass: {(done.stdout or done.stderr).strip()}")

@@ -11,8 +11,8 @@ from pathlib import Path
 import psycopg
 from ruamel.yaml import YAML
 
-from outlast.config import ClusterSpec, load_cluster
-from outlast.hosts.docker import compose
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.lab.hosts.docker import compose
 from raftlog.testing.ports import free_ports
 
 

@@ -29,8 +29,8 @@ from benchmarks.raftlog_idle import idle_clients
 from benchmarks.raftlog_kafka import beside_kafka
 from benchmarks.raftlog_nats import NatsLoad, find_nats, nats_cluster
 from benchmarks.raftlog_real_client import kafka_client, make_topic, raftlog_cluster, sustained, ten_million
-from outlast.errors import UnavailableError
-from outlast.plugins.etcd.member import etcd_program
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.systems.etcd.member import etcd_program
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess, free_ports, wait_for
 
 ROUNDS = 5

@@ -9,10 +9,10 @@ import tempfile
 from pathlib import Path
 
 from benchmarks.case import Case
-from outlast.clock import now_ns
-from outlast.history.op import Outcome
-from outlast.history.reading import read_ops
-from outlast.history.recorder import Recorder
+from outlast._internal.base.clock import now_ns
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.reading import read_ops
+from outlast._internal.results.history.recorder import Recorder
 
 CLIENTS = 8
 

@@ -8,17 +8,17 @@ from pathlib import Path
 import numpy as np
 
 from benchmarks.case import Case
-from outlast.checkers.availability.outage import Outage
-from outlast.checkers.base import run_checker, worst
-from outlast.checkers.durability.lost_writes import LostWrites
-from outlast.checkers.durability.split_brain import SplitBrain
-from outlast.clock import now_ns, seconds_between
-from outlast.history.history import FaultRecord, FinalRead, History, NodeObservation
-from outlast.history.op import NONE, Ops, Outcome, event_positions
-from outlast.history.store import RunDocument, load_run, save_run
-from outlast.report.findings import finding_document
-from outlast.report.html import write_page
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.checkers.base import run_checker, worst
+from outlast._internal.results.checkers.durability.lost_writes import LostWrites
+from outlast._internal.results.checkers.durability.split_brain import SplitBrain
+from outlast._internal.results.history.history import FaultRecord, FinalRead, History, NodeObservation
+from outlast._internal.results.history.op import NONE, Ops, Outcome, event_positions
+from outlast._internal.results.history.store import RunDocument, load_run, save_run
+from outlast._internal.results.report.findings import finding_document
+from outlast._internal.results.report.html import write_page
 
 CLIENTS = 16
 RATE_PER_S = 1000

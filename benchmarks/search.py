@@ -17,11 +17,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from benchmarks.case import Case
-from outlast.clusters.lifecycle import dry_lab
-from outlast.config import load_cluster
-from outlast.errors import ClusterError
-from outlast.experiments.campaigns.executor import Executor, LocalExecutor, together
-from outlast.experiments.campaigns.search import Explorer, FaultSpace, ScheduleSearch
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.experiments.campaigns.executor import Executor, LocalExecutor, together
+from outlast._internal.experiments.campaigns.search import Explorer, FaultSpace, ScheduleSearch
+from outlast._internal.lab.clusters.lifecycle import dry_lab
 
 SEARCHES = 10
 RUNS_MAX = 3

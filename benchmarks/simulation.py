@@ -17,13 +17,13 @@ from typing import Final
 
 from benchmarks.case import Case
 from benchmarks.machine import clocks
-from outlast.config import ClusterSpec, load_cluster, to_document
-from outlast.config.writing import written_drill
-from outlast.errors import HarnessError
-from outlast.experiments.simulated.batch import SimulationBatch, run_batch, simulation
-from outlast.experiments.simulated.findings import scenario_drill
-from outlast.hosts.state import RUNS
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import ClusterSpec, load_cluster, to_document
+from outlast._internal.base.config.writing import written_drill
+from outlast._internal.base.errors import HarnessError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.experiments.simulated.batch import SimulationBatch, run_batch, simulation
+from outlast._internal.experiments.simulated.findings import scenario_drill
+from outlast._internal.lab.hosts.state import RUNS
 
 SETTINGS: Final = ("ports={}", "profile=fast", "sync=quorum")
 SCENARIOS: Final = 1000
@@ -55,7 +55,7 @@ def _real_cpu_s(spec: ClusterSpec, drills: int) -> float:
         with tempfile.TemporaryDirectory() as folder:
             (file := Path(folder, "scenario.yaml")).write_text(text)
             done = subprocess.run(
-                [sys.executable, "-m", "outlast.cli.main", "drill", str(file), "--json"],
+                [sys.executable, "-m", "outlast._internal.frontends.cli.main", "drill", str(file), "--json"],
                 capture_output=True,
                 env={**os.environ, RUNS: folder},
                 timeout=scaled(TIMEOUT_S),

@@ -15,15 +15,15 @@ from typing import Any
 import numpy as np
 
 from benchmarks.case import Case
-from outlast.clusters import lifecycle
-from outlast.config import load_cluster
-from outlast.errors import HarnessError
-from outlast.history.op import Outcome
-from outlast.plugins.postgres.soak.log_files import Diary
-from outlast.plugins.postgres.soak.plan import SoakTimes
-from outlast.plugins.postgres.soak.runner import Director
-from outlast.plugins.postgres.workloads.soak_rows import BATCH_ROWS, INSERT
-from outlast.run.request import RunRequest
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import HarnessError
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.postgres.soak.log_files import Diary
+from outlast._internal.postgres.soak.plan import SoakTimes
+from outlast._internal.postgres.soak.runner import Director
+from outlast._internal.postgres.workloads.soak_rows import BATCH_ROWS, INSERT
+from outlast._internal.results.history.op import Outcome
 
 PACE = 20.0
 BATCHES = 10_000

@@ -7,14 +7,14 @@ import shutil
 import statistics
 
 from benchmarks.case import Case
-from outlast.clusters import lifecycle
-from outlast.config import ClientsSpec, WorkloadSpec, load_cluster
-from outlast.history.op import Outcome
-from outlast.history.reading import read_ops
-from outlast.hosts.state import new_run_folder
-from outlast.plugins.postgres.builds.install import find
-from outlast.run.load import Load
-from outlast.units import NS_PER_S
+from outlast._internal.base.config import ClientsSpec, WorkloadSpec, load_cluster
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.run.load import Load
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.hosts.state import new_run_folder
+from outlast._internal.postgres.builds.install import find
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.reading import read_ops
 
 ROUNDS = 4
 LOAD_S = 4

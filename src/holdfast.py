@@ -93,7 +93,7 @@ class _Alias(ModuleType):
         if self.__name__ == "holdfast.pytest_plugin" and name == "pytest_plugins":
             return pytest_plugins
         if self.__name__ == _PROGRAM and name == "main":
-            return import_module("outlast.cli.former_command").main
+            return import_module("outlast._internal.compat.holdfast_command").main
         return _attribute(self.__name__, name)
 
     def __dir__(self) -> list[str]:
@@ -130,7 +130,7 @@ class _AliasFinder:
 
     def get_code(self, name: str) -> CodeType:
         """Return the code that ``python -m holdfast.NAME`` runs."""
-        target = "outlast.cli.former_command" if name == _PROGRAM else _successor(name)
+        target = "outlast._internal.compat.holdfast_command" if name == _PROGRAM else _successor(name)
         return compile(f"import runpy; runpy.run_module({target!r}, run_name='__main__')", name, "exec")
 
 

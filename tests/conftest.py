@@ -14,8 +14,8 @@ from typing import Any
 
 import pytest
 
-from outlast import timeout_scaling
-from outlast.gc_pause import pause_gc
+from outlast._internal.base import timeout_scaling
+from outlast._internal.base.gc_pause import pause_gc
 
 pytest_plugins = ["record"]
 

@@ -15,21 +15,21 @@ from typing import Final
 
 import click
 
-from outlast.checkers.transactions.consistency import LEVELS, PROSCRIBED
-from outlast.checkers.transactions.glossary import ANOMALIES
-from outlast.cli.command_table import GROUPS
-from outlast.cli.examples import EXAMPLES
-from outlast.cli.main import outlast_command
-from outlast.cli.tools.descriptions import describe_rule
-from outlast.cli.tools.schemas import schema
-from outlast.config import drill_suites, load_drill
-from outlast.config.limits import LIMITS
-from outlast.config.settings import settings
-from outlast.experiments.suites.suite import load_suite, suite_names
-from outlast.faults.registry import faults
-from outlast.plugins._deployment.review.catalog import all_rules
-from outlast.run.checks import CHECKS
-from outlast.workloads import WORKLOADS
+from outlast._internal.base.config import drill_suites, load_drill
+from outlast._internal.base.config.limits import LIMITS
+from outlast._internal.base.config.settings import settings
+from outlast._internal.drill.faults.registry import faults
+from outlast._internal.drill.run.checks import CHECKS
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.experiments.suites.suite import load_suite, suite_names
+from outlast._internal.frontends.cli.command_table import GROUPS
+from outlast._internal.frontends.cli.examples import EXAMPLES
+from outlast._internal.frontends.cli.main import outlast_command
+from outlast._internal.frontends.cli.tools.descriptions import describe_rule
+from outlast._internal.frontends.cli.tools.schemas import schema
+from outlast._internal.results.checkers.transactions.consistency import LEVELS, PROSCRIBED
+from outlast._internal.results.checkers.transactions.glossary import ANOMALIES
+from outlast._internal.review.catalog import all_rules
 
 ROOT: Final = Path(__file__).parents[1]
 PAGES: Final = ROOT / "build/docs"
@@ -205,7 +205,7 @@ def python() -> str:
 
 def sdk() -> str:
     """Return the interface for plugins, from its stub."""
-    names = re.findall(r"from (outlast\S+) import (\w+)", (ROOT / "src/outlast/sdk.pyi").read_text())
+    names = re.findall(r"from (outlast\S+) import [(\s]*(\w+)", (ROOT / "src/outlast/sdk.pyi").read_text())
     body = "".join(
         f"::: {module}.{name}\n    options: {{show_root_full_path: false}}\n\n" for module, name in names
     )
@@ -217,8 +217,10 @@ def postgres_sdk() -> str:
     """Return the interface for PostgreSQL managers, in the sections of its stub."""
     stub = (ROOT / "src/outlast/plugins/postgres/sdk.pyi").read_text()
     options = "    options: {heading_level: 3, show_root_full_path: false}"
-    draft = "::: outlast.plugins.postgres.importers.draft\n    options: {members: false, show_root_heading: false}"
-    body = re.sub(r"from (\S+) import (\w+).*", rf"\n::: \1.\2\n{options}\n", stub[stub.index("## ") :])
+    draft = "::: outlast._internal.translate.draft\n    options: {members: false, show_root_heading: false}"
+    body = re.sub(
+        r"from (\S+) import [(\s]*(\w+).*(?:\n\))?", rf"\n::: \1.\2\n{options}\n", stub[stub.index("## ") :]
+    )
     body = body.replace("## Import files", f"## Import files\n\n{draft}")
     how = "Import these names from `outlast.plugins.postgres.sdk`. See [Write a plugin](../contributing/plugins.md)."
     return f"# PostgreSQL manager SDK\n\n{how}\n\n{body}"

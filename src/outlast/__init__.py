@@ -16,30 +16,35 @@ from outlast.moved import MovedModuleFinder
 __version__ = "0.7.0"
 
 _OFFERED = {
-    "assess": "outlast.api.assessing",
-    "Assessment": "outlast.history.assessment",
-    "check": "outlast.run.check_stored",
-    "Checked": "outlast.checkers.offline",
-    "Evidence": "outlast.checkers.base",
-    "Finding": "outlast.checkers.base",
-    "Verdict": "outlast.checkers.base",
-    "cluster": "outlast.api",
-    "Cluster": "outlast.api",
-    "Injected": "outlast.api",
-    "Limits": "outlast.api",
-    "OwnCluster": "outlast.api",
-    "Recorded": "outlast.api",
-    "Recording": "outlast.api",
-    "OutlastError": "outlast.errors",
+    "assess": "outlast._internal.frontends.api.assessing",
+    "Assessment": "outlast._internal.results.history.assessment",
+    "check": "outlast._internal.drill.run.check_stored",
+    "Checked": "outlast._internal.results.checkers.offline",
+    "Evidence": "outlast._internal.results.checkers.base",
+    "Finding": "outlast._internal.results.checkers.base",
+    "Verdict": "outlast._internal.results.checkers.base",
+    "cluster": "outlast._internal.frontends.api",
+    "Cluster": "outlast._internal.frontends.api",
+    "Injected": "outlast._internal.frontends.api",
+    "Limits": "outlast._internal.frontends.api",
+    "OwnCluster": "outlast._internal.frontends.api",
+    "Recorded": "outlast._internal.frontends.api",
+    "Recording": "outlast._internal.frontends.api",
+    "OutlastError": "outlast._internal.base.errors",
 }
 
 sys.meta_path.append(MovedModuleFinder())
 
 
 def __getattr__(name: str) -> object:
-    if name not in _OFFERED:
-        raise AttributeError(f"module 'outlast' has no attribute {name!r}")
-    return getattr(import_module(_OFFERED[name]), name)
+    if name in _OFFERED:
+        return getattr(import_module(_OFFERED[name]), name)
+    from importlib.util import find_spec
+
+    # Programs write `outlast.errors.ConfigError` without importing that module.
+    if name.isidentifier() and not name.startswith("_") and find_spec(f"outlast.{name}"):
+        return import_module(f"outlast.{name}")
+    raise AttributeError(f"module 'outlast' has no attribute {name!r}")
 
 
 def __dir__() -> list[str]:

@@ -4,6 +4,6 @@
 first used, so that ``from outlast.sdk import Plugin`` stays fast.
 """
 
-from outlast._stubs import stub_exports
+from outlast._internal.base.stubs import stub_exports
 
 __getattr__, __dir__ = stub_exports(__name__, __file__)

@@ -6,7 +6,7 @@ import pytest
 from program import outlast_in_process
 from skips import needs
 
-from outlast.cli.experiments.assess import _is_program
+from outlast._internal.frontends.cli.assess.command import _is_program
 
 pytestmark = needs("haproxy")
 

@@ -13,16 +13,16 @@ import pytest
 from plain_servers import plain_servers
 from waiting import until
 
-from outlast.clock import now_ns
-from outlast.clusters.diagnosis import CheckState
-from outlast.errors import ClusterError
-from outlast.plugins._deployment.facts.server import _QUERY
-from outlast.plugins._stack import archiver
-from outlast.plugins.attached.cluster import AttachedServers
-from outlast.plugins.attached.spec import AttachedSpec
-from outlast.plugins.postgres._features import archiving as archiving_feature
-from outlast.plugins.postgres.backups import archive_checks
-from outlast.systems.base import HasServers
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.deployment.facts.server import _QUERY
+from outlast._internal.lab.clusters.diagnosis import CheckState
+from outlast._internal.lab.interfaces.base import HasServers
+from outlast._internal.places.as_written.running import archiver
+from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.spec import AttachedSpec
+from outlast._internal.postgres.backups import archive_checks
+from outlast._internal.postgres.features import archiving as archiving_feature
 
 pytestmark = pytest.mark.lab
 

@@ -17,14 +17,14 @@ from program import outlast
 from skips import needs
 from waiting import until
 
-from outlast.errors import UnavailableError
-from outlast.history.reading import live_counts, read_ops
-from outlast.plugins.attached import _other_writers
-from outlast.plugins.attached.attachment import attach, unrecorded
-from outlast.plugins.attached.discovery import discover
-from outlast.plugins.attached.session import _QUALIFIED
-from outlast.workloads import WORKLOADS
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.places.attached import other_writers
+from outlast._internal.places.attached.attachment import attach, unrecorded
+from outlast._internal.places.attached.discovery import discover
+from outlast._internal.places.attached.session import _QUALIFIED
+from outlast._internal.results.history.reading import live_counts, read_ops
 
 pytestmark = [pytest.mark.lab, needs("pgbouncer")]
 
@@ -118,11 +118,11 @@ def test_only_a_workload_that_names_the_schema_runs_through_the_pooler(
 def test_a_writer_is_refused_unless_it_is_allowed_and_a_reader_is_not(
     servers: PlainServers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_other_writers, "WATCH_S", 0.5)
+    monkeypatch.setattr(other_writers, "WATCH_S", 0.5)
     found = asyncio.run(discover([servers.dsn()], "own"))
 
     def check(*allow: str) -> None:
-        asyncio.run(_other_writers.refuse_other_writers(unrecorded(replace(found, allow=allow))))
+        asyncio.run(other_writers.refuse_other_writers(unrecorded(replace(found, allow=allow))))
 
     with psycopg.connect(servers.dsn("db1")) as application:
         application.execute("SELECT * FROM orders")
@@ -149,6 +149,6 @@ async def test_another_databases_counters_must_move_twice(
     async def counters(*_arguments: object) -> list[tuple[str, int, bool]]:
         return [("shop", next(remaining), False)]
 
-    monkeypatch.setattr(_other_writers, "WATCH_S", 0)
-    monkeypatch.setattr(_other_writers, "fetch_within", counters)
-    assert await _other_writers._evidence(None) == evidence
+    monkeypatch.setattr(other_writers, "WATCH_S", 0)
+    monkeypatch.setattr(other_writers, "fetch_within", counters)
+    assert await other_writers._evidence(None) == evidence

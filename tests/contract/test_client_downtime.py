@@ -16,16 +16,16 @@ from program import outlast
 from skips import needs
 from waiting import until
 
-from outlast.checkers.availability.outage import longest_gap
-from outlast.clock import now_ns
-from outlast.history._connections import read_attempts
-from outlast.history.history import History
-from outlast.history.reading import live_counts, read_ops
-from outlast.history.store import load_run
-from outlast.plugins.postgres.clients._connection_probe import SETUP, probing_connections
-from outlast.plugins.postgres.workloads.soak_writer import SoakWriterWorkload
-from outlast.units import NS_PER_S
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.clients.connection_probe import SETUP, probing_connections
+from outlast._internal.postgres.workloads.soak_writer import SoakWriterWorkload
+from outlast._internal.results.checkers.availability.outage import longest_gap
+from outlast._internal.results.history.connections import read_attempts
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.reading import live_counts, read_ops
+from outlast._internal.results.history.store import load_run
 
 pytestmark = pytest.mark.lab
 

@@ -11,13 +11,13 @@ from pathlib import Path
 import pytest
 from skips import cannot, require
 
-from outlast.errors import UnavailableError
-from outlast.hosts.agent import clocks
-from outlast.hosts.base import Clock, Host, Program
-from outlast.hosts.netns.lab import NetnsLab
-from outlast.hosts.state import labs_folder
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.agent import clocks
+from outlast._internal.lab.hosts.base import Clock, Host, Program
+from outlast._internal.lab.hosts.netns.lab import NetnsLab
+from outlast._internal.lab.hosts.state import labs_folder
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(60)]
 

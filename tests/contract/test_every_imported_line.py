@@ -13,11 +13,11 @@ import pytest
 import sound_files
 from skips import needs
 
-from outlast.clusters import exports
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.importers.cluster_file import checked
-from outlast.plugins.postgres.servers.settings import hba_lines
-from outlast.plugins.repmgr import settings as repmgr
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.lab.clusters import exports
+from outlast._internal.postgres.servers.settings import hba_lines
+from outlast._internal.systems.repmgr import settings as repmgr
+from outlast._internal.translate.cluster_file import checked
 
 HARMLESS = {
     "logs": r"\w+: (dir:|log_directory:|log_file=|log ).*",

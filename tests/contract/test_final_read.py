@@ -10,10 +10,10 @@ import psycopg
 import pytest
 from benchmarks.bare_postgres import Server
 
-from outlast.errors import ClusterError
-from outlast.plugins.postgres.clients import sql_final_read
-from outlast.systems.base import HasServers
-from outlast.systems.wait import wait_for
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.interfaces.base import HasServers
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.clients import sql_final_read
 
 pytestmark = pytest.mark.lab
 

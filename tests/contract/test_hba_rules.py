@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 from plain_servers import plain_servers
 
-from outlast.clusters.spec_refusal import spec_refusal
-from outlast.config import load_cluster
-from outlast.plugins.postgres.servers.hba import rule_error
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.clusters.spec_refusal import spec_refusal
+from outlast._internal.postgres.servers.hba import rule_error
 
 RULES = """\
 host all all 10.0.0.0/8 md5

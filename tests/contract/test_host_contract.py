@@ -17,17 +17,17 @@ import pytest
 from daemon import need_daemon
 from waiting import until_async
 
-from outlast.errors import HostError, UnavailableError
-from outlast.hosts import runtimes
-from outlast.hosts.agent import messages
-from outlast.hosts.agent.messages import INIT_SOCKET
-from outlast.hosts.base import Host, Lab, Program
-from outlast.hosts.netns.lab import NetnsLab
-from outlast.hosts.residue import find_residue, take_census
-from outlast.hosts.runtimes import LabPlan
-from outlast.hosts.state import labs_folder
-from outlast.testing.fake_host import FakeLab
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts import runtimes
+from outlast._internal.lab.hosts.agent import messages
+from outlast._internal.lab.hosts.agent.messages import INIT_SOCKET
+from outlast._internal.lab.hosts.base import Host, Lab, Program
+from outlast._internal.lab.hosts.netns.lab import NetnsLab
+from outlast._internal.lab.hosts.residue import find_residue, take_census
+from outlast._internal.lab.hosts.runtimes import LabPlan
+from outlast._internal.lab.hosts.state import labs_folder
+from outlast._internal.testing.fake_host import FakeLab
 
 LabMaker = Callable[[], AbstractAsyncContextManager[Lab]]
 

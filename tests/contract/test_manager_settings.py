@@ -10,11 +10,11 @@ import pytest
 from program import ORDINARY
 from skips import needs
 
-from outlast.plugins._deployment.formats.units import Unit
-from outlast.plugins._deployment.hosts import HostFile, StackHost
-from outlast.plugins._deployment.model.etcd import member_of
-from outlast.plugins._deployment.model.repmgr import RepmgrNode
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.deployment.formats.units import Unit
+from outlast._internal.deployment.hosts import HostFile, StackHost
+from outlast._internal.deployment.model.etcd import member_of
+from outlast._internal.deployment.model.repmgr import RepmgrNode
+from outlast._internal.deployment.services import HostService
 
 
 def service_with(program: str, config: str, files: dict[str, str]) -> HostService:

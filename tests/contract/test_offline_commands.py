@@ -9,15 +9,15 @@ from pathlib import Path
 from pages import partition_history
 from sound_files import PGPOOL, POOLED, REPMGR, edited, write
 
-from outlast.history.store import RunDocument, save_run
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.results.history.store import RunDocument, save_run
 
 IMPORTS = Path(__file__).parents[2] / "examples/imports"
 # The audit hook sees Python's own calls. The kernel counts those of libraries and other programs, which all fail for
 # lack of a route in the new network namespace.
 WATCHER = """
 import contextlib, io, json, subprocess, sys
-from outlast.cli.main import run
+from outlast._internal.frontends.cli.main import run
 
 calls = []
 def audit(event, arguments):

@@ -13,12 +13,12 @@ from plain_servers import PlainServers, plain_servers
 from program import ORDINARY
 from skips import needs
 
-from outlast.plugins._deployment.formats.conf import conf_values, parse_conf, with_assignment
-from outlast.plugins._deployment.formats.conf_units import as_boolean, as_number
-from outlast.plugins._deployment.formats.hba import REPLICATION, hba_lines, parse_rule
-from outlast.plugins._deployment.model.parameter_types import parameter_types
-from outlast.plugins.postgres.builds.install import find
-from outlast.plugins.postgres.servers._standby_names import is_valid_list
+from outlast._internal.deployment.formats.conf import conf_values, parse_conf, with_assignment
+from outlast._internal.deployment.formats.conf_units import as_boolean, as_number
+from outlast._internal.deployment.formats.hba import REPLICATION, hba_lines, parse_rule
+from outlast._internal.deployment.formats.standby_names import is_valid_list
+from outlast._internal.deployment.model.parameter_types import parameter_types
+from outlast._internal.postgres.builds.install import find
 
 LINES = r"""
 cluster_name = plain

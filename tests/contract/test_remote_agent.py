@@ -13,10 +13,10 @@ from typing import Any
 import pytest
 from waiting import until_async
 
-from outlast.errors import HostError
-from outlast.hosts.attached import _network_survey, remote_agent
-from outlast.hosts.attached.transport import CarriedAgent, MachineAccess
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.attached import network_survey, remote_agent
+from outlast._internal.lab.hosts.attached.transport import CarriedAgent, MachineAccess
 
 PYTHON = os.environ.get("OUTLAST_AGENT_PYTHON", sys.executable)
 
@@ -102,7 +102,7 @@ async def test_the_offset_of_our_own_clock_is_within_its_error(folder: Path) -> 
     assert abs(offset_s) <= error_s
 
 
-@pytest.mark.parametrize("module", [remote_agent, _network_survey])
+@pytest.mark.parametrize("module", [remote_agent, network_survey])
 def test_the_agent_needs_only_python_3_9_and_the_standard_library(module: Any) -> None:
     tree = ast.parse(Path(module.__file__).read_text(), feature_version=(3, 9))
     names = [node.names[0].name for node in ast.walk(tree) if isinstance(node, ast.Import)]

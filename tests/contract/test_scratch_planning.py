@@ -11,13 +11,13 @@ from pathlib import Path
 import pytest
 from skips import cannot
 
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError, UnavailableError
-from outlast.hosts.docker.compose import program
-from outlast.plugins.compose._scratch import project
-from outlast.plugins.compose._scratch.rollout import plan_rollout
-from outlast.plugins.compose._scratch.round_trip import serialize_model
-from outlast.plugins.compose.editing import recreate_step
+from outlast._internal.assess.compose import project
+from outlast._internal.assess.compose.rollout import plan_rollout
+from outlast._internal.assess.compose.round_trip import serialize_model
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.lab.hosts.docker.compose import program
+from outlast._internal.translate.compose.editing import recreate_step
 
 BASE = "services:\n  db1: {image: shop-db, environment: {SYNC: '${SYNC:-on}'}}\n"
 PRODUCTION = "services:\n  db1: {environment: {KEY: canary}, volumes: [./data:/data]}\n"

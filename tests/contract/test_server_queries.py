@@ -7,9 +7,9 @@ import psycopg
 import pytest
 from plain_servers import plain_servers
 
-from outlast.plugins.postgres.clients.sql_final_read import text_content_sql
-from outlast.plugins.postgres.servers import contents, parameters
-from outlast.plugins.postgres.servers.views import settings_of
+from outlast._internal.postgres.clients.sql_final_read import text_content_sql
+from outlast._internal.postgres.servers import contents, parameters
+from outlast._internal.postgres.servers.views import settings_of
 
 
 @pytest.fixture(scope="module")

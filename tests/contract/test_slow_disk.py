@@ -12,12 +12,12 @@ import pytest
 from skips import cannot, require
 from waiting import until_async
 
-from outlast.errors import UnavailableError
-from outlast.hosts import disks, throttle
-from outlast.hosts.base import Disk, DiskPace, Host, Program
-from outlast.hosts.netns.lab import NetnsLab
-from outlast.hosts.residue import find_residue, take_census
-from outlast.hosts.state import labs_folder
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.hosts import disks, throttle
+from outlast._internal.lab.hosts.base import Disk, DiskPace, Host, Program
+from outlast._internal.lab.hosts.netns.lab import NetnsLab
+from outlast._internal.lab.hosts.residue import find_residue, take_census
+from outlast._internal.lab.hosts.state import labs_folder
 
 pytestmark = [pytest.mark.lab, pytest.mark.alone, pytest.mark.timeout(90)]
 
@@ -43,7 +43,7 @@ async def one_disk(name: str = "slow") -> AsyncIterator[tuple[NetnsLab, Host, Di
 
 
 def timing(what: str = "write") -> Program:
-    argv = ["outlast.faults.process.host_agents:time_disk", what, "4096", "3", "6", "0.5"]
+    argv = ["outlast._internal.drill.faults.process.host_agents:time_disk", what, "4096", "3", "6", "0.5"]
     return Program("time-disk", argv, "log/time.log", module=True)
 
 

@@ -6,12 +6,12 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 from plain_servers import plain_servers
 
-from outlast.errors import ClusterError
-from outlast.plugins.patroni.suite import citus
-from outlast.plugins.postgres.servers import views
-from outlast.plugins.postgres.suites import queries
-from outlast.systems.base import HasServers
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces.base import HasServers
+from outlast._internal.postgres.servers import views
+from outlast._internal.postgres.suites import queries
+from outlast._internal.systems.patroni.suite import citus
 
 
 @pytest.fixture(scope="module")

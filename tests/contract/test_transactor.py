@@ -14,12 +14,12 @@ import pytest
 from benchmarks.bare_postgres import Server
 from waiting import until
 
-from outlast.clock import now_ns
-from outlast.history.op import Ops, Outcome
-from outlast.history.reading import live_counts, read_ops
-from outlast.timeout_scaling import scaled
-from outlast.workloads import WORKLOADS, WorkerConfig
-from outlast.workloads.worker import make_worker
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.workloads import WORKLOADS, WorkerConfig
+from outlast._internal.drill.workloads.worker import make_worker
+from outlast._internal.results.history.op import Ops, Outcome
+from outlast._internal.results.history.reading import live_counts, read_ops
 
 pytestmark = pytest.mark.lab
 

@@ -7,10 +7,10 @@ import psycopg
 import pytest
 from benchmarks.bare_postgres import Server
 
-from outlast.plugins.postgres._application.wal import Decoder
-from outlast.plugins.postgres._application.wal_copy import WalCopy, WalDirectory
-from outlast.plugins.postgres.builds.install import installed
-from outlast.units import format_lsn
+from outlast._internal.base.units import format_lsn
+from outlast._internal.postgres.application.wal import Decoder
+from outlast._internal.postgres.application.wal_copy import WalCopy, WalDirectory
+from outlast._internal.postgres.builds.install import installed
 
 pytestmark = pytest.mark.lab
 BUILDS = {build.major: build.bin_dir for build in installed()}

@@ -19,15 +19,15 @@ import pytest
 from benchmarks.bare_postgres import Server
 from waiting import until
 
-from outlast.clock import now_ns
-from outlast.errors import ClusterError
-from outlast.history.op import NEVER, Ops, Outcome
-from outlast.history.reading import live_counts, read_ops
-from outlast.plugins.postgres.clients.final_read import read_values
-from outlast.timeout_scaling import scaled
-from outlast.units import NS_PER_S
-from outlast.workloads import WORKLOADS, WorkerConfig, split
-from outlast.workloads.base import content_sql
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.workloads import WORKLOADS, WorkerConfig, split
+from outlast._internal.drill.workloads.base import content_sql
+from outlast._internal.postgres.clients.final_read import read_values
+from outlast._internal.results.history.op import NEVER, Ops, Outcome
+from outlast._internal.results.history.reading import live_counts, read_ops
 
 pytestmark = pytest.mark.lab
 
@@ -57,7 +57,7 @@ class Running:
         config.write(path)
         self.ops_folder = Path(config.ops_folder)
         self.name = config.name
-        command = [sys.executable, "-m", "outlast.workloads.worker", str(path)]
+        command = [sys.executable, "-m", "outlast._internal.drill.workloads.worker", str(path)]
         self.process = subprocess.Popen(command, stderr=subprocess.PIPE)
 
     def count(self, outcome: str) -> int:
@@ -328,7 +328,7 @@ def test_the_rate_is_exact_and_shared_between_workers(postgres: Server, tmp_path
 def test_a_config_that_cannot_work_is_one_clear_error(tmp_path: Path) -> None:
     def run(config: dict[str, object]) -> tuple[int, str]:
         (tmp_path / "c.json").write_text(json.dumps(config))
-        command = [sys.executable, "-m", "outlast.workloads.worker", str(tmp_path / "c.json")]
+        command = [sys.executable, "-m", "outlast._internal.drill.workloads.worker", str(tmp_path / "c.json")]
         done = subprocess.run(command, capture_output=True, text=True, timeout=scaled(30))
         return done.returncode, done.stderr
 

@@ -9,14 +9,14 @@ from typing import Any
 import pytest
 from labs import lab_up
 
-from outlast.clusters import lookup
-from outlast.config import load_cluster, load_drill
-from outlast.hosts.state import runs_folder
-from outlast.run.conclude import RunResult
-from outlast.run.drill import run_drill
-from outlast.run.prepare import plan_drill, prepare_drill
-from outlast.run.request import RunRequest
-from outlast.systems.base import Cluster
+from outlast._internal.base.config import load_cluster, load_drill
+from outlast._internal.drill.run.conclude import RunResult
+from outlast._internal.drill.run.drill import run_drill
+from outlast._internal.drill.run.prepare import plan_drill, prepare_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.state import runs_folder
+from outlast._internal.lab.interfaces.base import Cluster
 
 QUICK = "\n".join(
     (

@@ -13,7 +13,7 @@ import pytest
 from driver_programs import PROGRAMS, build_program
 from program import outlast
 
-from outlast.checkers._programs.advice import (
+from outlast._internal.results.checkers.programs.advice import (
     DEAD_HOST,
     EXITED,
     NEVER_RECONNECTED,

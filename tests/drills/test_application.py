@@ -8,7 +8,7 @@ import pytest
 from program import outlast
 from skips import needs
 
-from outlast.report.summary import summarize
+from outlast._internal.results.report.summary import summarize
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 

@@ -9,7 +9,7 @@ from skips import cannot, needs
 from sound_files import write
 from waiting import until
 
-from outlast.hosts.agent import clocks, memory
+from outlast._internal.lab.hosts.agent import clocks, memory
 
 pytestmark = [
     pytest.mark.lab,

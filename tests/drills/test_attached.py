@@ -15,24 +15,24 @@ import pytest
 from program import command, outlast
 from waiting import until_async
 
-from outlast.clusters import lookup
-from outlast.clusters.cluster_checks import examine
-from outlast.clusters.diagnosis import is_well
-from outlast.config import to_document
-from outlast.errors import ClusterError, UnavailableError
-from outlast.history.store import load_run
-from outlast.plugins._stack.subject import read_subject
-from outlast.plugins.attached.attachment import attach, detach
-from outlast.plugins.attached.discovery import discover
-from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.plugins.attached.session import prepare_load
-from outlast.plugins.patroni.attachment import PatroniManager
-from outlast.plugins.patroni.settings import REST_PORT, REST_USER, timing
-from outlast.plugins.postgres.faults.sql_fault import rows
-from outlast.systems.base import Cluster, HasLeaderRecord, Switchable
-from outlast.systems.safety import in_use
-from outlast.systems.wait import wait_until_ready
-from outlast.timeout_scaling import scaled
+from outlast._internal.assess.sources.subject import read_subject
+from outlast._internal.base.config import to_document
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters.cluster_checks import examine
+from outlast._internal.lab.clusters.diagnosis import is_well
+from outlast._internal.lab.interfaces.base import Cluster, HasLeaderRecord, Switchable
+from outlast._internal.lab.interfaces.safety import in_use
+from outlast._internal.lab.interfaces.wait import wait_until_ready
+from outlast._internal.places.attached.attachment import attach, detach
+from outlast._internal.places.attached.discovery import discover
+from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.places.attached.session import prepare_load
+from outlast._internal.postgres.faults.sql_fault import rows
+from outlast._internal.results.history.store import load_run
+from outlast._internal.systems.patroni.attachment import PatroniManager
+from outlast._internal.systems.patroni.settings import REST_PORT, REST_USER, timing
 
 pytestmark = pytest.mark.lab
 

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from outlast.checkers.base import Verdict, run_checker
-from outlast.clusters import lifecycle
-from outlast.config import load_cluster
-from outlast.plugins.postgres.faults.sql_fault import rows
-from outlast.plugins.postgres.workloads.cdc.checker import ChangeStream
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.postgres.faults.sql_fault import rows
+from outlast._internal.postgres.workloads.cdc.checker import ChangeStream
+from outlast._internal.results.checkers.base import Verdict, run_checker
 
 pytestmark = pytest.mark.lab
 

@@ -5,14 +5,14 @@ from advised_clusters import EACH_CORRECTION, change, findings, follow, write_cl
 from program import outlast
 from skips import needs
 
-from outlast.config import load_cluster
-from outlast.config.writing import written_drill
-from outlast.experiments.assess.experiment import experiment_of
-from outlast.experiments.assess.outcome import outcome_of
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.history.assessment import FindingKind
-from outlast.plugins._stack.section import facts_of
-from outlast.systems.registry import system
+from outlast._internal.assess.experiment import experiment_of
+from outlast._internal.assess.outcome import outcome_of
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.writing import written_drill
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.as_written.section import facts_of
+from outlast._internal.results.history.assessment import FindingKind
 
 pytestmark = [
     pytest.mark.lab,

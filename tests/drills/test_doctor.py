@@ -11,13 +11,13 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from outlast.clusters import cluster_checks as examinations
-from outlast.clusters.cluster_checks import examine
-from outlast.clusters.diagnosis import CheckState, Diagnosis
-from outlast.hosts.netns.lab import NetnsLab
-from outlast.plugins.patroni.cluster import PatroniCluster
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for, wait_until_ready
+from outlast._internal.lab.clusters import cluster_checks as examinations
+from outlast._internal.lab.clusters.cluster_checks import examine
+from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
+from outlast._internal.lab.hosts.netns.lab import NetnsLab
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
+from outlast._internal.systems.patroni.cluster import PatroniCluster
 
 pytestmark = pytest.mark.lab
 

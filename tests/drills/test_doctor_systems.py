@@ -10,15 +10,15 @@ import pytest
 from labs import lab_up
 from skips import require
 
-from outlast.clusters import lifecycle, lookup
-from outlast.clusters.cluster_checks import examine
-from outlast.clusters.diagnosis import CheckState
-from outlast.clusters.service_registry import start_member
-from outlast.config import load_cluster
-from outlast.plugins.monitoring.services import with_monitoring
-from outlast.systems.base import Cluster, Role
-from outlast.systems.programs import missing
-from outlast.systems.wait import wait_for, wait_until_ready
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.clusters.cluster_checks import examine
+from outlast._internal.lab.clusters.diagnosis import CheckState
+from outlast._internal.lab.clusters.service_registry import start_member
+from outlast._internal.lab.interfaces.base import Cluster, Role
+from outlast._internal.lab.interfaces.programs import missing
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
+from outlast._internal.monitoring.services import with_monitoring
 
 pytestmark = pytest.mark.lab
 LAB = "watched"

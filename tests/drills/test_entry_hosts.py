@@ -8,10 +8,10 @@ from program import outlast
 from skips import needs
 from sound_clusters import write_cluster
 
-from outlast.experiments.assess.experiment import experiment_of
-from outlast.plugins._stack.reader import describe
+from outlast._internal.assess.experiment import experiment_of
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.as_written.reading.reader import describe
 from outlast.sdk import ClusterSpec, to_document
-from outlast.systems.registry import system
 
 pytestmark = [
     pytest.mark.lab,

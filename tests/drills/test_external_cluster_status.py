@@ -6,9 +6,9 @@ import os
 
 import pytest
 
-from outlast.plugins.postgres.servers.foreign_cluster import look
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_until_ready
+from outlast._internal.postgres.servers.foreign_cluster import look
 
 pytestmark = pytest.mark.lab
 

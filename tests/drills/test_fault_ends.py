@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from outlast.history.history import Ending, FaultRecord
-from outlast.history.store import load_run
-from outlast.systems.base import Cluster
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.history.history import Ending, FaultRecord
+from outlast._internal.results.history.store import load_run
 
 pytestmark = pytest.mark.lab
 

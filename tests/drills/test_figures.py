@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from outlast.checkers.base import Verdict
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.results.checkers.base import Verdict
 
 pytestmark = pytest.mark.lab
 

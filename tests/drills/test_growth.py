@@ -8,21 +8,21 @@ from dataclasses import replace
 
 import pytest
 
-from outlast.checkers.availability.growth import Growth
-from outlast.checkers.base import Verdict
-from outlast.clusters import lifecycle
-from outlast.config import NodeSpec, load_cluster, load_drill
-from outlast.history.history import TOOL
-from outlast.history.store import load_run
-from outlast.hosts.base import Program
-from outlast.hosts.state import runs_folder
-from outlast.plugins.raftlog import settings
-from outlast.plugins.raftlog.cluster import RaftlogCluster
-from outlast.run import resource_watch
-from outlast.run.conclude import RunResult
-from outlast.run.drill import run_drill
-from outlast.run.prepare import plan_drill, prepare_drill
-from outlast.run.request import RunRequest
+from outlast._internal.base.config import NodeSpec, load_cluster, load_drill
+from outlast._internal.drill.run import resource_watch
+from outlast._internal.drill.run.conclude import RunResult
+from outlast._internal.drill.run.drill import run_drill
+from outlast._internal.drill.run.prepare import plan_drill, prepare_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.hosts.state import runs_folder
+from outlast._internal.results.checkers.availability.growth import Growth
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.history import TOOL
+from outlast._internal.results.history.store import load_run
+from outlast._internal.systems.raftlog import settings
+from outlast._internal.systems.raftlog.cluster import RaftlogCluster
 
 LEAKY = "raft-node-2"
 LEAKING_MEMBER = """

@@ -10,16 +10,16 @@ from typing import Any
 import numpy as np
 import pytest
 
-from outlast.checkers.base import Verdict
-from outlast.checkers.transactions.consistency import PROSCRIBED
-from outlast.cli.main import run as command
-from outlast.config import stored_drill
-from outlast.history.op import Outcome
-from outlast.history.reading import live_counts
-from outlast.run.checks import CONSISTENCY
-from outlast.run.conclude import judge_again
-from outlast.systems.base import Cluster, HasServers
-from outlast.systems.wait import wait_for
+from outlast._internal.base.config import stored_drill
+from outlast._internal.drill.run.checks import CONSISTENCY
+from outlast._internal.drill.run.conclude import judge_again
+from outlast._internal.frontends.cli.main import run as command
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.checkers.transactions.consistency import PROSCRIBED
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.reading import live_counts
 
 pytestmark = pytest.mark.lab
 

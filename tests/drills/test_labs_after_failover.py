@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 from skips import needs
 
-from outlast.clusters import lookup
-from outlast.config import load_cluster
-from outlast.config.loader import stored_drill
-from outlast.config.writing import written_drill
-from outlast.experiments.campaigns._forked_runs import ForkServer
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.base.config.writing import written_drill
+from outlast._internal.experiments.campaigns.forked_runs import ForkServer
+from outlast._internal.lab.clusters import lookup
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(400), needs("haproxy")]
 

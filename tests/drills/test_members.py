@@ -11,16 +11,16 @@ from labs import lab_up
 from skips import require, unless
 from verdicts import assert_sound
 
-from outlast.checkers.base import Verdict
-from outlast.clusters import lifecycle, lookup
-from outlast.config import DrillSpec, load_cluster, load_drill
-from outlast.hosts import disks
-from outlast.hosts.state import runs_folder
-from outlast.run.conclude import RunResult
-from outlast.run.drill import run_drill
-from outlast.run.prepare import plan_drill, prepare_drill
-from outlast.run.request import RunRequest
-from outlast.systems.base import Cluster
+from outlast._internal.base.config import DrillSpec, load_cluster, load_drill
+from outlast._internal.drill.run.conclude import RunResult
+from outlast._internal.drill.run.drill import run_drill
+from outlast._internal.drill.run.prepare import plan_drill, prepare_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.hosts import disks
+from outlast._internal.lab.hosts.state import runs_folder
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.checkers.base import Verdict
 
 LEADER_KILL = """
 workload: {log: {clients: 8, rate: 100/s}}
@@ -110,7 +110,7 @@ def test_registers_are_linearizable_while_the_leader_is_cut_off(lab: str, tmp_pa
 @pytest.mark.parametrize("choice", ["embedded", "machine"])
 @pytest.mark.parametrize("text", [MINORITIES, REGISTERS], ids=["minorities", "registers"])
 def test_etcd_passes_the_minority_and_register_drills(text: str, choice: str, tmp_path: Path) -> None:
-    from outlast.systems.registry import system
+    from outlast._internal.lab.interfaces.registry import system
 
     require(system("etcd").unavailable_reason(load_cluster("etcd", [f"etcd={choice}"])))
     outcome = asyncio.run(_on_new_lab(text, "etcd", tmp_path / f"etcd-{choice}.yaml", f"etcd={choice}"))

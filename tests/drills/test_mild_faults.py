@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 from verdicts import assert_sound
 
-from outlast.checkers.base import Verdict
-from outlast.faults.registry import fault
-from outlast.systems.base import Cluster
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.checkers.base import Verdict
 
 pytestmark = pytest.mark.lab
 

@@ -6,12 +6,12 @@ from typing import Any
 
 import pytest
 
-from outlast.checkers.base import Verdict
-from outlast.errors import HostError
-from outlast.faults import journal
-from outlast.faults.base import Fault, Injection
-from outlast.faults.registry import fault
-from outlast.systems.base import Cluster
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import Fault, Injection
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.checkers.base import Verdict
 
 pytestmark = pytest.mark.lab
 

@@ -6,10 +6,10 @@ import signal
 
 import pytest
 
-from outlast.clusters.observation import Observer
-from outlast.plugins.patroni.cluster import PatroniCluster
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for
+from outlast._internal.lab.clusters.observation import Observer
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.systems.patroni.cluster import PatroniCluster
 
 pytestmark = pytest.mark.lab
 

@@ -11,10 +11,10 @@ from program import outlast
 from skips import needs
 from verdicts import assert_sound
 
-from outlast.clusters import lookup
-from outlast.config import load_cluster
-from outlast.faults import journal
-from outlast.plugins.pgpool.system import TOOLS
+from outlast._internal.base.config import load_cluster
+from outlast._internal.drill.faults import journal
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.systems.pgpool.system import TOOLS
 
 pytestmark = pytest.mark.lab
 

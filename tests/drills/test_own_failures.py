@@ -11,15 +11,15 @@ from program import command, outlast
 from waiting import until, until_async
 
 from outlast import cluster as new_cluster
-from outlast.clusters import lifecycle
-from outlast.clusters.observation import Observer
-from outlast.config import load_cluster, stored_drill
-from outlast.history.store import load_run
-from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.servers.server import PostgresServer
-from outlast.plugins.streaming.operator import Operator
-from outlast.run.conclude import judge_again
-from outlast.workloads.config import CLIENT_HOST
+from outlast._internal.base.config import load_cluster, stored_drill
+from outlast._internal.drill.run.conclude import judge_again
+from outlast._internal.drill.workloads.config import CLIENT_HOST
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.clusters.observation import Observer
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.postgres.servers.server import PostgresServer
+from outlast._internal.results.history.store import load_run
+from outlast._internal.systems.streaming.operator import Operator
 
 pytestmark = pytest.mark.lab
 

@@ -12,17 +12,17 @@ from skips import unless
 from tests.drills.conftest import Runner
 from verdicts import assert_sound
 
-from outlast.checkers.base import Verdict
-from outlast.clusters import lifecycle
-from outlast.clusters.cluster_checks import examine
-from outlast.config import load_cluster
-from outlast.errors import ClusterError, UnavailableError
-from outlast.plugins.pg_auto_failover import keeper
-from outlast.plugins.pg_auto_failover.cluster import PgAutoFailoverCluster
-from outlast.plugins.postgres.servers import views
-from outlast.run.conclude import RunResult
-from outlast.systems.base import ClusterView, Role
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.drill.run.conclude import RunResult
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.clusters.cluster_checks import examine
+from outlast._internal.lab.interfaces.base import ClusterView, Role
+from outlast._internal.lab.interfaces.wait import wait_until_ready
+from outlast._internal.postgres.servers import views
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.systems.pg_auto_failover import keeper
+from outlast._internal.systems.pg_auto_failover.cluster import PgAutoFailoverCluster
 
 
 def _reason() -> str:

@@ -15,24 +15,24 @@ from program import outlast
 from skips import needs
 from verdicts import assert_sound
 
-from outlast.checkers.base import Verdict
-from outlast.clusters import lookup
-from outlast.config import load_cluster, load_drill
-from outlast.history.op import Outcome as Op
-from outlast.hosts.state import runs_folder
-from outlast.plugins.postgres.builds.install import find
-from outlast.plugins.postgres.datasets.healthcare_rows import row_counts
-from outlast.plugins.postgres.datasets.load import DATASETS
-from outlast.plugins.postgres.routes.haproxy import server_states
-from outlast.routes.base import services_of
-from outlast.run.conclude import RunResult
-from outlast.run.drill import run_drill
-from outlast.run.prepare import plan_drill, prepare_drill
-from outlast.run.request import RunRequest
-from outlast.systems.base import HasServers
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled
-from outlast.workloads.base import content_sql
+from outlast._internal.base.config import load_cluster, load_drill
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.run.conclude import RunResult
+from outlast._internal.drill.run.drill import run_drill
+from outlast._internal.drill.run.prepare import plan_drill, prepare_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.drill.workloads.base import content_sql
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.state import runs_folder
+from outlast._internal.lab.interfaces.base import HasServers
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.lab.routes.base import services_of
+from outlast._internal.postgres.builds.install import find
+from outlast._internal.postgres.datasets.healthcare_rows import row_counts
+from outlast._internal.postgres.datasets.load import DATASETS
+from outlast._internal.postgres.routes.haproxy import server_states
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.op import Outcome as Op
 
 pytestmark = [
     pytest.mark.lab,

@@ -9,11 +9,11 @@ from program import outlast
 from skips import needs
 from sound_clusters import write_cluster
 
-from outlast.experiments.assess.experiment import experiment_of
-from outlast.plugins._stack.fixes import changes_of
-from outlast.plugins._stack.reader import describe
+from outlast._internal.assess.experiment import experiment_of
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.as_written.reading.reader import describe
+from outlast._internal.places.as_written.remedies.fixes import changes_of
 from outlast.sdk import ClusterSpec, to_document
-from outlast.systems.registry import system
 
 pytestmark = [
     pytest.mark.lab,

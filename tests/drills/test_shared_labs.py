@@ -7,8 +7,8 @@ from contextlib import closing
 import pytest
 from program import outlast
 
-from outlast.clusters import lookup
-from outlast.experiments.campaigns._forked_runs import ForkServer
+from outlast._internal.experiments.campaigns.forked_runs import ForkServer
+from outlast._internal.lab.clusters import lookup
 
 pytestmark = pytest.mark.lab
 

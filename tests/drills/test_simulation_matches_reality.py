@@ -15,10 +15,10 @@ from typing import Any, Final
 import pytest
 from program import outlast
 
-from outlast.config import load_cluster, load_drill
-from outlast.plugins.patroni.settings import TIMINGS
-from outlast.systems.registry import system
-from outlast.systems.simulation import SimulatedRun
+from outlast._internal.base.config import load_cluster, load_drill
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.simulation import SimulatedRun
+from outlast._internal.systems.patroni.settings import TIMINGS
 
 SEEDS: Final = range(7)
 """An outage depends on where the fault falls in Patroni's loop, so the median of several seeds is compared."""

@@ -16,21 +16,21 @@ import pytest
 from replicas import edit_replica
 from waiting import for_s, until_async
 
-from outlast.checkers.base import Verdict
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters import lifecycle, lookup
-from outlast.config import load_cluster, stored_drill
-from outlast.history.reading import live_counts
-from outlast.history.store import load_run
-from outlast.plugins.postgres.soak.log_files import Diary
-from outlast.plugins.postgres.soak.plan import SoakTimes
-from outlast.plugins.postgres.soak.runner import Director
-from outlast.run.conclude import RunResult, judge_again
-from outlast.run.request import RunRequest
-from outlast.systems.base import Cluster, HasServers
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled
-from outlast.workloads.config import CLIENT_HOST
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.config import load_cluster, stored_drill
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.run.conclude import RunResult, judge_again
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.drill.workloads.config import CLIENT_HOST
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.soak.log_files import Diary
+from outlast._internal.postgres.soak.plan import SoakTimes
+from outlast._internal.postgres.soak.runner import Director
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.reading import live_counts
+from outlast._internal.results.history.store import load_run
 
 pytestmark = pytest.mark.lab
 
@@ -197,7 +197,7 @@ def test_a_soak_that_is_stopped_leaves_its_files_a_verdict_and_no_lab(tmp_path: 
     logs = tmp_path / "logs"
     words = ["soak", "--system", "patroni", "--profile", "fast", "--log-dir", str(logs), "--json"]
     process = subprocess.Popen(
-        [sys.executable, "-m", "outlast.cli.main", *words],
+        [sys.executable, "-m", "outlast._internal.frontends.cli.main", *words],
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,

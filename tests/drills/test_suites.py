@@ -12,11 +12,11 @@ from program import outlast
 from skips import needs
 from verdicts import assert_sound
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.errors import UnavailableError
-from outlast.experiments.suites import toolkit
-from outlast.experiments.suites.suite import Stage, SuiteCheck, load_suite
-from outlast.systems.base import Cluster
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.experiments.suites import toolkit
+from outlast._internal.experiments.suites.suite import Stage, SuiteCheck, load_suite
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.checkers.base import Finding, Verdict
 
 
 def check(suite: str, name: str) -> SuiteCheck:

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from outlast.checkers.base import Verdict
+from outlast._internal.results.checkers.base import Verdict
 
 pytestmark = pytest.mark.lab
 

@@ -11,15 +11,15 @@ from program import outlast
 from skips import require
 from waiting import until_async
 
-from outlast.clusters import lifecycle, lookup
-from outlast.config import load_cluster
-from outlast.errors import ClusterError
-from outlast.faults import journal
-from outlast.faults.registry import fault
-from outlast.plugins.patroni.cluster import PatroniCluster
-from outlast.plugins.patroni.upgrade import ASIDE
-from outlast.plugins.postgres.faults.sql_fault import one_row, rows
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.interfaces.wait import wait_until_ready
+from outlast._internal.postgres.faults.sql_fault import one_row, rows
+from outlast._internal.systems.patroni.cluster import PatroniCluster
+from outlast._internal.systems.patroni.upgrade import ASIDE
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
 

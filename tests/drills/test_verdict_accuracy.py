@@ -11,16 +11,16 @@ import pytest
 from replicas import edit_replica, with_first_column
 from waiting import until_async
 
-from outlast.checkers.base import Verdict
-from outlast.clusters import lifecycle
-from outlast.config import load_cluster, stored_drill
-from outlast.errors import AbortedError
-from outlast.history.reading import live_counts
-from outlast.history.store import load_run
-from outlast.plugins.postgres.servers.views import Connection
-from outlast.run.conclude import RunResult, judge_again
-from outlast.systems.base import Cluster, HasServers
-from outlast.systems.wait import wait_for
+from outlast._internal.base.config import load_cluster, stored_drill
+from outlast._internal.base.errors import AbortedError
+from outlast._internal.drill.run.conclude import RunResult, judge_again
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.servers.views import Connection
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.reading import live_counts
+from outlast._internal.results.history.store import load_run
 
 pytestmark = pytest.mark.lab
 
@@ -34,7 +34,7 @@ def finding(outcome: RunResult, name: str) -> Any:
 async def test_a_workload_that_cannot_start_makes_the_run_invalid(
     run: Any, store: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("outlast.run.load.sys.executable", "/bin/false")
+    monkeypatch.setattr("outlast._internal.drill.run.load.sys.executable", "/bin/false")
     with pytest.raises(AbortedError, match=r"load worker append.* ended early, with exit status 1"):
         await run()
     assert load_run(store)[1].verdict == "invalid"

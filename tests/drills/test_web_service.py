@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from outlast.report.summary import summarize
+from outlast._internal.results.report.summary import summarize
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 

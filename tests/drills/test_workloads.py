@@ -9,14 +9,14 @@ from typing import Any
 import pytest
 from verdicts import assert_sound
 
-from outlast.checkers.base import Verdict
-from outlast.clusters import lifecycle
-from outlast.config import load_cluster, load_drill
-from outlast.errors import ClusterError
-from outlast.history.op import Outcome
-from outlast.run.drill import run_drill
-from outlast.run.prepare import plan_drill, prepare_drill
-from outlast.run.request import RunRequest
+from outlast._internal.base.config import load_cluster, load_drill
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.drill.run.drill import run_drill
+from outlast._internal.drill.run.prepare import plan_drill, prepare_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.op import Outcome
 
 pytestmark = pytest.mark.lab
 
@@ -83,7 +83,8 @@ async def test_a_workload_that_cannot_start_exits_with_the_code_of_its_verdict(
     run: Any, verdict: Verdict, code: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
-        "outlast.run.cluster_subject.excused", lambda finding, *_: replace(finding, verdict=verdict)
+        "outlast._internal.drill.run.cluster_subject.excused",
+        lambda finding, *_: replace(finding, verdict=verdict),
     )
     with pytest.raises(ClusterError) as raised:
         await run(drill("{healthcare: {clients: 4}}"))

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from outlast.clusters import lifecycle
-from outlast.config import load_cluster
-from outlast.history.op import Outcome
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.results.history.op import Outcome
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

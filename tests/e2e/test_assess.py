@@ -17,8 +17,8 @@ from skips import needs
 from waiting import until
 
 import outlast as api
-from outlast.hosts.state import labs_folder, runs_folder
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.state import labs_folder, runs_folder
 
 pytestmark = pytest.mark.lab
 

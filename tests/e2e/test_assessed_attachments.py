@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 from labs import lab_up
 
-from outlast.clusters import lookup
-from outlast.config import load_cluster
-from outlast.plugins._stack.subject import read_subject
-from outlast.plugins.attached.attachment import write_file
-from outlast.plugins.attached.spec import AttachedNode, AttachedSpec
-from outlast.plugins.pg_auto_failover import settings
+from outlast._internal.assess.sources.subject import read_subject
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.places.attached.attachment import write_file
+from outlast._internal.places.attached.spec import AttachedNode, AttachedSpec
+from outlast._internal.systems.pg_auto_failover import settings
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

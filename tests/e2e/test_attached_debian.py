@@ -11,9 +11,9 @@ import skips
 from strangers import AS_POSTGRES, BIN, NODES, SSH_PORT, outlast_on, serve_ssh, shell
 from waiting import until_async
 
-from outlast.clusters import lookup
-from outlast.hosts.base import Lab, Program
-from outlast.hosts.runtimes import NETNS, LabPlan, runtime
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.base import Lab, Program
+from outlast._internal.lab.hosts.runtimes import NETNS, LabPlan, runtime
 
 pytestmark = [
     pytest.mark.lab,

@@ -9,7 +9,7 @@ from strangers import BIN, shell, write_json
 from user_hosts import bare_hosts, psql, run_outlast, start_as_postgres
 from waiting import until_async
 
-from outlast.hosts.base import Host
+from outlast._internal.lab.hosts.base import Host
 
 pytestmark = [pytest.mark.lab, skips.needs("pg_autoctl")]
 

@@ -15,7 +15,7 @@ from strangers import BIN, shell, write_json
 from user_hosts import bare_hosts, psql, run_outlast, start_as_postgres
 from waiting import until_async
 
-from outlast.hosts.base import Host, Program
+from outlast._internal.lab.hosts.base import Host, Program
 
 pytestmark = [pytest.mark.lab, skips.unless(None if Path(BIN).exists() else "Debian's PostgreSQL")]
 

@@ -22,17 +22,17 @@ from ssh_staging import Staging, staging_lab
 from strangers import passed_of_suite, shell, start_sshd, traces
 from waiting import for_s, until, until_async
 
-from outlast import api
-from outlast.clusters import lookup
-from outlast.errors import FaultError, HostError, UnavailableError
-from outlast.faults.host.host_state import bring_back
-from outlast.plugins.attached.faults.steps import SteppedFault
-from outlast.plugins.attached.spec import OFFERED_FAULTS
-from outlast.plugins.patroni.rest import PatroniApi
-from outlast.plugins.patroni.servers import MEMBER_FILE
-from outlast.plugins.patroni.settings import REST_USER
-from outlast.web import intents
-from outlast.web.lab_watch import LabWatch
+from outlast._internal.base.errors import FaultError, HostError, UnavailableError
+from outlast._internal.drill.faults.host.host_state import bring_back
+from outlast._internal.frontends import api
+from outlast._internal.frontends.web import intents
+from outlast._internal.frontends.web.lab_watch import LabWatch
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.places.attached.faults.steps import SteppedFault
+from outlast._internal.places.attached.spec import OFFERED_FAULTS
+from outlast._internal.systems.patroni.rest import PatroniApi
+from outlast._internal.systems.patroni.servers import MEMBER_FILE
+from outlast._internal.systems.patroni.settings import REST_USER
 
 pytestmark = [
     pytest.mark.lab,
@@ -77,7 +77,7 @@ def test_a_fault_takes_effect_and_a_no_op_injection_is_detected(
         node = staging.spare()
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(SteppedFault, "act", nothing)
-            patch.setattr("outlast.run.injections.EFFECT_TIMEOUT_S", 0)
+            patch.setattr("outlast._internal.drill.run.injections.EFFECT_TIMEOUT_S", 0)
             with pytest.raises(FaultError, match="did not take effect"):
                 cluster.inject(fault, node, **params).__enter__()
         with cluster.inject(fault, node, **params):
@@ -251,8 +251,8 @@ def test_a_fault_is_undone_when_outlast_stops_responding(staging: Staging) -> No
 def test_a_node_that_vanishes_during_a_fault_is_reported(
     staging: Staging, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("outlast.hosts.attached.transport.ANSWER_TIMEOUT_S", 3.0)
-    monkeypatch.setattr("outlast.plugins.attached.machines.BOOT_S", 1.0)
+    monkeypatch.setattr("outlast._internal.lab.hosts.attached.transport.ANSWER_TIMEOUT_S", 3.0)
+    monkeypatch.setattr("outlast._internal.places.attached.machines.BOOT_S", 1.0)
     host = staging.ours.lab.hosts[staging.spare()]
     with (
         api.attached(staging.file()) as cluster,

@@ -21,10 +21,10 @@ from ssh_staging import Staging, staging_lab
 from strangers import SSH_PORT, shell, start_sshd
 from waiting import until
 
-from outlast import api
-from outlast.errors import FaultError, UnavailableError
-from outlast.hosts.base import Program
-from outlast.net import ruleset
+from outlast._internal.base.errors import FaultError, UnavailableError
+from outlast._internal.frontends import api
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.net import ruleset
 
 pytestmark = [
     pytest.mark.lab,
@@ -179,8 +179,8 @@ def test_a_fault_that_leaves_ipv6_open_is_ineffective(
         leak = replace(dropped[0], remote=(site.ipv6(site.peer),), sent=True, received=True)
         return ruleset.flow_table(name, dropped, [*spared, leak])
 
-    monkeypatch.setattr(f"outlast.plugins.attached.faults.{module}.flow_table", leaky_table)
-    monkeypatch.setattr("outlast.run.injections.EFFECT_TIMEOUT_S", 0)
+    monkeypatch.setattr(f"outlast._internal.places.attached.faults.{module}.flow_table", leaky_table)
+    monkeypatch.setattr("outlast._internal.drill.run.injections.EFFECT_TIMEOUT_S", 0)
     with pytest.raises(FaultError, match=r"still .* at fd00::"):
         site.fault(fault).__enter__()
 

@@ -29,14 +29,14 @@ from strangers import (
 )
 from waiting import for_s, until, until_async
 
-from outlast.clusters import lifecycle, lookup
-from outlast.config import load_cluster
-from outlast.hosts.base import Host, Lab, Program
-from outlast.hosts.runtimes import NETNS, LabPlan, runtime
-from outlast.plugins.pg_auto_failover import settings
-from outlast.plugins.postgres.faults.sql_fault import rows
-from outlast.routes.registry import route, with_route
-from outlast.systems.base import Cluster, Role
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.hosts.base import Host, Lab, Program
+from outlast._internal.lab.hosts.runtimes import NETNS, LabPlan, runtime
+from outlast._internal.lab.interfaces.base import Cluster, Role
+from outlast._internal.lab.routes.registry import route, with_route
+from outlast._internal.postgres.faults.sql_fault import rows
+from outlast._internal.systems.pg_auto_failover import settings
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

@@ -12,10 +12,10 @@ import pytest
 from program import Done, outlast, outlast_in_process
 from skips import needs
 
-from outlast.plugins.pgpool.rest import program as rest
-from outlast.plugins.pgpool.system import TOOLS
-from outlast.plugins.postgres.builds.install import find
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.postgres.builds.install import find
+from outlast._internal.systems.pgpool.rest import program as rest
+from outlast._internal.systems.pgpool.system import TOOLS
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
 SIMPLE, PRODUCTION = EXAMPLES / "pgbalancer_cluster_simple.json", EXAMPLES / "pgbalancer_cluster.json"
@@ -25,7 +25,7 @@ needs_pgpool = needs(*TOOLS)
 
 def manager(*words: str) -> Done:
     done = subprocess.run(
-        [sys.executable, "-m", "outlast.cli.operate.balancers", *words],
+        [sys.executable, "-m", "outlast._internal.frontends.cli.operate.balancers", *words],
         capture_output=True,
         text=True,
         timeout=scaled(180),

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 from program import outlast, outlast_in_process
 
-from outlast.history.store import load_run
-from outlast.plugins.etcd.member import etcd_program
-from outlast.plugins.postgres.builds.install import NEEDED, find
+from outlast._internal.postgres.builds.install import NEEDED, find
+from outlast._internal.results.history.store import load_run
+from outlast._internal.systems.etcd.member import etcd_program
 
 
 def script(path: Path, body: str) -> None:

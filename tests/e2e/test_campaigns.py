@@ -10,7 +10,7 @@ import pytest
 from program import command, outlast, outlast_in_process
 from waiting import until
 
-from outlast.hosts.state import labs_folder, runs_folder
+from outlast._internal.lab.hosts.state import labs_folder, runs_folder
 
 QUICK = """
 name: quick
@@ -113,9 +113,9 @@ def test_a_campaigns_failure_shrinks_to_the_fault_that_causes_it(tmp_path: Path)
 
 
 def test_only_a_failed_run_can_be_shrunk(tmp_path: Path) -> None:
-    from outlast.history.history import History
-    from outlast.history.sketch import sketch
-    from outlast.history.store import RunDocument, save_run
+    from outlast._internal.results.history.history import History
+    from outlast._internal.results.history.sketch import sketch
+    from outlast._internal.results.history.store import RunDocument, save_run
 
     run = RunDocument("x", "patroni", "fast", 7, "outlast drill x", "now", "pass")
     save_run(tmp_path / "x", History(sketch("")), run)

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 from program import outlast
 
-from outlast.config import load_cluster
-from outlast.experiments.campaigns.chaos import chaos_drill
-from outlast.run.plan import make_plan
+from outlast._internal.base.config import load_cluster
+from outlast._internal.drill.run.plan import make_plan
+from outlast._internal.experiments.campaigns.chaos import chaos_drill
 
 
 @pytest.mark.slow

@@ -30,9 +30,9 @@ from program import outlast
 from skips import needs
 from waiting import until
 
-from outlast.cli.examples import EXAMPLES
-from outlast.clusters import lookup
-from outlast.plugins.pgpool.system import TOOLS as PGPOOL_PROGRAMS
+from outlast._internal.frontends.cli.examples import EXAMPLES
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.systems.pgpool.system import TOOLS as PGPOOL_PROGRAMS
 
 SAMPLES = Path(__file__).parents[2] / "examples"
 

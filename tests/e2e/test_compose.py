@@ -15,8 +15,8 @@ from daemon import at_the_daemon, need_base_image
 from program import outlast
 from waiting import until
 
-from outlast.config import load_cluster
-from outlast.plugins.compose.export.parts import HOME
+from outlast._internal.base.config import load_cluster
+from outlast._internal.monitoring.compose_export.parts import HOME
 
 pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker"), pytest.mark.timeout(900)]
 

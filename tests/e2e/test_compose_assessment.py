@@ -13,7 +13,7 @@ from daemon import need_base_image
 from program import Done, outlast
 from waiting import until
 
-from outlast.hosts.docker.compose import program
+from outlast._internal.lab.hosts.docker.compose import program
 
 pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker"), pytest.mark.timeout(7200)]
 

@@ -9,7 +9,7 @@ import pytest
 from program import outlast
 from waiting import until
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 
 MESSAGES = [b"message %d" % number for number in range(50)]
 

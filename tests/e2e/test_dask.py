@@ -18,9 +18,9 @@ from distributed import Client
 from program import command, outlast
 from waiting import until
 
-from outlast.cli.main import run
-from outlast.hosts.state import runs_folder
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.frontends.cli.main import run
+from outlast._internal.lab.hosts.state import runs_folder
 
 RUNS = 60
 PLANTED = Path(__file__).parents[1] / "support" / "planted"

@@ -10,13 +10,13 @@ from program import outlast
 from skips import needs
 from sound_files import PATRONI, REPMGR, edited, imported, write
 
-from outlast.config import load_cluster
-from outlast.experiments.assess.experiment import experiment_of
-from outlast.experiments.assess.outcome import outcome_of
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.history.store import load_run
-from outlast.plugins.repmgr.settings import find
-from outlast.systems.registry import system
+from outlast._internal.assess.experiment import experiment_of
+from outlast._internal.assess.outcome import outcome_of
+from outlast._internal.base.config import load_cluster
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.store import load_run
+from outlast._internal.systems.repmgr.settings import find
 
 pytestmark = [pytest.mark.lab, needs("haproxy")]
 SHARED_HOST = "the DCS runs on the same host as pg1"

@@ -18,10 +18,10 @@ from program import command, outlast
 from verdicts import assert_sound
 from waiting import until
 
-from outlast.hosts.docker.daemon import ask_now
-from outlast.hosts.state import labs_folder
-from outlast.systems.credentials import PASSFILE
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.docker.daemon import ask_now
+from outlast._internal.lab.hosts.state import labs_folder
+from outlast._internal.lab.interfaces.credentials import PASSFILE
 
 pytestmark = pytest.mark.xdist_group("docker")
 DRILLS = ("primary-power-off", "primary-partition", "frozen-primary")
@@ -98,7 +98,7 @@ def test_the_cluster_manager_defaults_to_docker_and_its_balancers_share_a_networ
     manager = [
         sys.executable,
         "-m",
-        "outlast.cli.operate.balancers",
+        "outlast._internal.frontends.cli.operate.balancers",
         "--json",
         "--config",
         BALANCER.replace("_simple", ""),

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from skips import cannot
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 
 pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker")]
 
@@ -20,7 +20,7 @@ import os, subprocess
 from pathlib import Path
 from daemon import need_daemon, small_daemon
 from program import outlast
-from outlast.hosts.state import labs_folder
+from outlast._internal.lab.hosts.state import labs_folder
 
 subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
 subprocess.run(["iptables", "-P", "FORWARD", "DROP"], check=True)

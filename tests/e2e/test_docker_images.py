@@ -8,8 +8,8 @@ import pytest
 from daemon import BASE_IMAGE, at_the_daemon, need_base_image
 from program import outlast
 
-from outlast.hosts.docker.image import DEBIAN
-from outlast.hosts.state import labs_folder
+from outlast._internal.lab.hosts.docker.image import DEBIAN
+from outlast._internal.lab.hosts.state import labs_folder
 
 pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker"), pytest.mark.timeout(900)]
 

@@ -12,7 +12,7 @@ import pytest
 from daemon import at_the_daemon, need_daemon, small_daemon
 from program import outlast
 
-from outlast.hosts.state import labs_folder
+from outlast._internal.lab.hosts.state import labs_folder
 
 pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker")]
 

@@ -3,11 +3,11 @@
 import pytest
 from program import outlast
 
-from outlast.clusters import import_check
-from outlast.clusters.diagnosis import CheckState
-from outlast.hosts.state import labs_folder
-from outlast.plugins.postgres.builds.install import find
-from outlast.plugins.postgres.servers.seed import seed_path
+from outlast._internal.lab.clusters import import_check
+from outlast._internal.lab.clusters.diagnosis import CheckState
+from outlast._internal.lab.hosts.state import labs_folder
+from outlast._internal.postgres.builds.install import find
+from outlast._internal.postgres.servers.seed import seed_path
 
 pytestmark = pytest.mark.lab
 

@@ -10,9 +10,9 @@ import pytest
 from program import outlast
 from skips import cannot, needs, require
 
-from outlast.errors import UnavailableError
-from outlast.plugins.postgres.workloads.drivers.kit import KIT, SETUPS
-from outlast.plugins.postgres.workloads.drivers.toolchains import toolchain
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.postgres.workloads.drivers.kit import KIT, SETUPS
+from outlast._internal.postgres.workloads.drivers.toolchains import toolchain
 
 pytestmark = pytest.mark.lab
 

@@ -10,16 +10,16 @@ import pytest
 from program import outlast
 from skips import cannot
 
-from outlast.clusters import lifecycle
-from outlast.config import load_cluster
-from outlast.errors import ClusterError
-from outlast.hosts.base import Program
-from outlast.hosts.state import cache_folder, labs_folder
-from outlast.plugins.postgres.servers.server import PostgresServer
-from outlast.plugins.streaming.cluster import StreamingCluster
-from outlast.plugins.streaming.system import StreamingSystem
-from outlast.systems.base import Progress
-from outlast.systems.programs import missing, program
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.hosts.state import cache_folder, labs_folder
+from outlast._internal.lab.interfaces.base import Progress
+from outlast._internal.lab.interfaces.programs import missing, program
+from outlast._internal.postgres.servers.server import PostgresServer
+from outlast._internal.systems.streaming.cluster import StreamingCluster
+from outlast._internal.systems.streaming.system import StreamingSystem
 
 pytestmark = pytest.mark.lab
 

@@ -10,8 +10,8 @@ import pytest
 from program import outlast
 from skips import needs
 
-from outlast.hosts.state import state_folder
-from outlast.plugins.pg_auto_failover.settings import HEALTH_USER
+from outlast._internal.lab.hosts.state import state_folder
+from outlast._internal.systems.pg_auto_failover.settings import HEALTH_USER
 
 pytestmark = pytest.mark.lab
 

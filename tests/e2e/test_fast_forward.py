@@ -8,7 +8,7 @@ import pytest
 from program import outlast_in_process
 
 import outlast
-from outlast.errors import ClusterError, ConfigError
+from outlast._internal.base.errors import ClusterError, ConfigError
 
 pytestmark = pytest.mark.lab
 

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 from program import outlast
 
-from outlast.config import load_cluster
-from outlast.plugins.postgres.builds import install
-from outlast.plugins.postgres.builds._extensions import extension_advice
+from outlast._internal.base.config import load_cluster
+from outlast._internal.postgres.builds import install
+from outlast._internal.postgres.builds.extensions import extension_advice
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 

@@ -7,10 +7,10 @@ import sys
 import pytest
 import skips
 
-from outlast.errors import HostError
-from outlast.hosts.attached._python import start_with_python
-from outlast.hosts.attached.transport import CarriedAgent, MachineAccess
-from outlast.plugins._deployment.remote import ask
+from outlast._internal.base.errors import HostError
+from outlast._internal.deployment.remote import ask
+from outlast._internal.lab.hosts.attached.python import start_with_python
+from outlast._internal.lab.hosts.attached.transport import CarriedAgent, MachineAccess
 
 pytestmark = [skips.needs("sudo", "unshare"), skips.unless("needs root" if os.geteuid() else None)]
 

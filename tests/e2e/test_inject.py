@@ -13,9 +13,9 @@ from program import command, outlast, outlast_in_process
 from verdicts import assert_sound
 from waiting import until
 
-from outlast.hosts.netns.lab import NetnsLab
-from outlast.hosts.state import labs_folder
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.netns.lab import NetnsLab
+from outlast._internal.lab.hosts.state import labs_folder
 
 pytestmark = pytest.mark.timeout(180)
 

@@ -12,8 +12,8 @@ import pytest
 from program import command, outlast
 from waiting import until
 
-from outlast.hosts.state import labs_folder, runs_folder
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.state import labs_folder, runs_folder
 
 pytestmark = pytest.mark.lab
 

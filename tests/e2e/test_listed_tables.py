@@ -7,10 +7,10 @@ import sys
 import pytest
 import skips
 
-from outlast.net._flows import Flow
-from outlast.net.base import CUT, Packets, Rule
-from outlast.net.netlink import encode_batch
-from outlast.net.ruleset import arp_silence_table, cut_table, flow_table, silence_table
+from outlast._internal.lab.net.base import CUT, Packets, Rule
+from outlast._internal.lab.net.flows import Flow
+from outlast._internal.lab.net.netlink import encode_batch
+from outlast._internal.lab.net.ruleset import arp_silence_table, cut_table, flow_table, silence_table
 
 pytestmark = [skips.needs("nft", "unshare"), skips.unless("needs root" if os.geteuid() else None)]
 
@@ -18,7 +18,7 @@ OWN, PEER = "192.0.2.1", "192.0.2.2"
 CALLERS = [("192.0.2.9", 40000), ("192.0.2.10", 0), ("2001:db8::9", 0)]
 LOAD_AND_LIST = """
 import subprocess, sys
-from outlast.hosts.attached.remote_agent import _nft
+from outlast._internal.lab.hosts.attached.remote_agent import _nft
 _nft(sys.stdin.buffer.read())
 subprocess.run(["nft", "--json", "list", "ruleset"], check=True)
 subprocess.run(["nft", "list", "ruleset"], check=True)

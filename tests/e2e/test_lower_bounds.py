@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from wheel_env import ROOT, build_wheel, demo_arguments, run, succeed, uv
 
-from outlast.extras import EXTRAS
+from outlast._internal.base.extras import EXTRAS
 
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 REQUIRED = [
@@ -21,10 +21,13 @@ REQUIRED = [
 OLDEST_PYTEST = "7.0.0"
 
 EVERY_COMMAND_AND_FILE = """
-from outlast.cli.tools.listing import KINDS
-from outlast.cli.main import COMMANDS, run
-from outlast.config import load_cluster, load_drill, preset_names
-import outlast.experiments.campaigns.dask_executor, outlast.plugins.pgpool.rest.app, outlast.web.app, raftlog.cli
+from outlast._internal.frontends.cli.tools.listing import KINDS
+from outlast._internal.frontends.cli.main import COMMANDS, run
+from outlast._internal.base.config import load_cluster, load_drill, preset_names
+import outlast._internal.experiments.campaigns.dask_executor
+import outlast._internal.systems.pgpool.rest.app
+import outlast._internal.frontends.web.app
+import raftlog.cli
 
 for words in [[name, "--help"] for name in COMMANDS] + [["ls", kind] for kind in KINDS]:
     assert run(words) == 0, words

@@ -37,11 +37,11 @@ from ruamel.yaml import YAML
 from skips import needs, unless
 from strangers import serve_ssh
 
-from outlast.clusters import lookup
-from outlast.config import load_cluster
-from outlast.hosts.state import runs_folder
-from outlast.plugins.patroni.settings import REST_PORT, REST_USER
-from outlast.systems.base import Cluster
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.state import runs_folder
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.systems.patroni.settings import REST_PORT, REST_USER
 from raftlog.testing.local_cluster import LocalCluster
 
 WITH_SERVERS = ("check-a-history", "existing-cluster", "in-place", "kubernetes", "monitoring")

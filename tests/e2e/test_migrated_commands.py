@@ -17,9 +17,9 @@ from program import outlast
 from skips import needs
 from waiting import until
 
-from outlast.plugins.pgpool.system import TOOLS
-from outlast.plugins.postgres.builds.install import find
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.postgres.builds.install import find
+from outlast._internal.systems.pgpool.system import TOOLS
 
 pytestmark = pytest.mark.timeout(400)
 
@@ -293,7 +293,16 @@ def test_logs_are_followed_until_ctrl_c_and_a_stopped_primary_is_replaced_and_st
         logs = {one["log"]: one for one in outlast("logs", "pg-node-2", "--json").json["logs"]}
         assert "/data/" in logs["postgresql"]["path"]
         assert any("streaming" in line for line in logs["postgresql"]["lines"])
-        command = [sys.executable, "-m", "outlast.cli.main", "logs", "-f", "-n", "1", "pg-node-2"]
+        command = [
+            sys.executable,
+            "-m",
+            "outlast._internal.frontends.cli.main",
+            "logs",
+            "-f",
+            "-n",
+            "1",
+            "pg-node-2",
+        ]
         following = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         assert following.stdout is not None and following.stderr is not None
         assert any(

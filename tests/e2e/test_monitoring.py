@@ -22,14 +22,14 @@ from program import command, outlast
 from skips import needs
 from waiting import until, until_async
 
-from outlast.clock import now_ns
-from outlast.clusters import lookup
-from outlast.plugins.monitoring.alerts.drill import Episode
-from outlast.plugins.monitoring.alerts.own_rules import own_rules
-from outlast.plugins.monitoring.exporter.alert_log import ALERTS_FILE, AlertLog
-from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
-from outlast.plugins.monitoring.rule_file import read_rule_file
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.monitoring.alerts.drill import Episode
+from outlast._internal.monitoring.alerts.own_rules import own_rules
+from outlast._internal.monitoring.exporter.alert_log import ALERTS_FILE, AlertLog
+from outlast._internal.monitoring.grafana.catalogue import DASHBOARDS
+from outlast._internal.monitoring.rule_file import read_rule_file
 
 pytestmark = [
     pytest.mark.timeout(280),

@@ -10,7 +10,7 @@ import pytest
 from first_write import assert_nothing_left, labs_removed, run_to_end, run_to_first_write, write_a_row
 from skips import needs
 
-from outlast.plugins.pgpool.system import TOOLS as PGPOOL_PROGRAMS
+from outlast._internal.systems.pgpool.system import TOOLS as PGPOOL_PROGRAMS
 
 SAMPLES = Path(__file__).parents[2] / "examples"
 

@@ -19,8 +19,8 @@ from program import USERS, command, outlast
 from residue import traces
 from waiting import until
 
-from outlast.hosts.state import labs_folder, state_folder
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.state import labs_folder, state_folder
 
 KILLS = int(os.environ.get("OUTLAST_KILLS", "4"))
 LONGEST_S = {"up": 4.0, "drill": 11.0, "down": 0.9}

@@ -10,7 +10,7 @@ import pytest
 from program import Done, command, outlast
 from skips import needs
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from program import command, outlast, outlast_in_process
 from verdicts import assert_sound
 from waiting import until
 
-from outlast.hosts.state import runs_folder
+from outlast._internal.lab.hosts.state import runs_folder
 from raftlog.testing.local_cluster import LocalCluster
 
 MESSAGES = 50
@@ -101,8 +101,8 @@ def test_a_load_without_an_acknowledgement_is_stored(
     cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster.leader()
-    monkeypatch.setattr("outlast.run.external_load.FIRST_ACK_TIMEOUT_S", 0)
-    monkeypatch.setattr("outlast.run.external_load.live_counts", lambda _folder: ())
+    monkeypatch.setattr("outlast._internal.drill.run.external_load.FIRST_ACK_TIMEOUT_S", 0)
+    monkeypatch.setattr("outlast._internal.drill.run.external_load.live_counts", lambda _folder: ())
     before = set(runs_folder().iterdir())
     done = outlast_in_process("load", "log", "--bootstrap", cluster.bootstrap)
     assert (done.code, "no operation succeeded" in done.err) == (1, True), done.err

@@ -11,11 +11,11 @@ import psycopg
 import pytest
 from program import outlast, outlast_in_process
 
-from outlast import api
-from outlast.clusters import lookup
-from outlast.hosts.state import labs_folder
-from outlast.plugins.postgres.builds.install import find
-from outlast.plugins.postgres.servers.baseline import take_baseline
+from outlast._internal.frontends import api
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.state import labs_folder
+from outlast._internal.postgres.builds.install import find
+from outlast._internal.postgres.servers.baseline import take_baseline
 
 pytestmark = pytest.mark.lab
 

@@ -9,8 +9,8 @@ import pytest
 from program import outlast, outlast_in_process
 from skips import cannot, needs
 
-from outlast.hosts.state import labs_folder, runs_folder
-from outlast.plugins.postgres.builds.install import find
+from outlast._internal.lab.hosts.state import labs_folder, runs_folder
+from outlast._internal.postgres.builds.install import find
 
 pytestmark = needs("pg_autoctl")
 EXAMPLE = Path(__file__).parents[2] / "examples" / "power-failure.pgaf"

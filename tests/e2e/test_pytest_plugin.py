@@ -14,8 +14,8 @@ import pytest
 from waiting import until
 
 import outlast
-from outlast.clusters import lookup
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.clusters import lookup
 
 ROOT = Path(__file__).parents[2]
 
@@ -46,8 +46,8 @@ def test_writes_survive_a_crash(ha_cluster):
 
 @pytest.mark.ha_cluster("patroni", nodes=2, sync="on", profile="fast")
 def test_a_fault_that_does_not_bite_is_no_proof(ha_cluster, monkeypatch):
-    from outlast.faults.base import Effect
-    from outlast.faults.registry import fault
+    from outlast._internal.drill.faults.base import Effect
+    from outlast._internal.drill.faults.registry import fault
 
     async def nothing(*_): return Effect(False, "all runs on")
     monkeypatch.setattr(fault("process_kill"), "effective", nothing)

@@ -21,15 +21,15 @@ import yaml
 from plain_patroni import NODES, SCOPE, PlainPatroni
 from waiting import for_s, until
 
-from outlast.history.assessment import ConfigChange
-from outlast.history.assessment import FindingKind as Kind
-from outlast.plugins._stack.subject import read_subject
-from outlast.plugins.patroni import remedies as patroni_remedies
-from outlast.plugins.postgres import remedies as shared_remedies
-from outlast.report.assessment.changes import steps_of
-from outlast.systems.assessment import ObservedSymptom, Remedy
-from outlast.systems.registry import system
-from outlast.timeout_scaling import scaled
+from outlast._internal.assess.report.changes import steps_of
+from outlast._internal.assess.sources.subject import read_subject
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces.assessment import ObservedSymptom, Remedy
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres import remedies as shared_remedies
+from outlast._internal.results.history.assessment import ConfigChange
+from outlast._internal.results.history.assessment import FindingKind as Kind
+from outlast._internal.systems.patroni import remedies as patroni_remedies
 
 
 @dataclass(frozen=True)

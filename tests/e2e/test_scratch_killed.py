@@ -13,8 +13,8 @@ from program import command, outlast
 from scratch_copies import left_of
 from waiting import until
 
-from outlast.clusters import lookup
-from outlast.hosts.docker.compose import resources
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.docker.compose import resources
 
 pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker"), pytest.mark.timeout(1200)]
 

@@ -15,10 +15,10 @@ import pytest
 from daemon import BASE_IMAGE, need_base_image
 from scratch_copies import left_of
 
-from outlast.errors import ConfigError, HostError
-from outlast.hosts.docker._project_control import ProjectControl
-from outlast.hosts.docker.compose import program, resources
-from outlast.plugins.compose._scratch.project import ScratchProject
+from outlast._internal.assess.compose.project import ScratchProject
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.lab.hosts.docker.compose import program, resources
+from outlast._internal.lab.hosts.docker.project_control import ProjectControl
 
 pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker"), pytest.mark.timeout(600)]
 

@@ -15,11 +15,11 @@ from program import command, outlast, outlast_in_process
 from waiting import until
 from wheel_env import uv
 
-from outlast.config import load_cluster
-from outlast.config.writing import written_drill
-from outlast.experiments.simulated.batch import simulation
-from outlast.experiments.simulated.findings import scenario_drill
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.writing import written_drill
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.experiments.simulated.batch import simulation
+from outlast._internal.experiments.simulated.findings import scenario_drill
 
 SIMULATE = ("search", "--simulate", "--profile", "fast")
 QUORUM = (*SIMULATE, "--set", "sync=quorum", "--json")

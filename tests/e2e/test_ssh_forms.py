@@ -11,7 +11,7 @@ import pytest
 import skips
 from waiting import until
 
-from outlast.hosts.attached.transport import CarriedAgent, MachineAccess
+from outlast._internal.lab.hosts.attached.transport import CarriedAgent, MachineAccess
 
 pytestmark = [skips.needs("sshd", "ssh"), skips.unless("sshd needs root" if os.geteuid() else None)]
 

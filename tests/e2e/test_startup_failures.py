@@ -15,16 +15,16 @@ from typing import Any
 import pytest
 from program import outlast
 
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters import lifecycle
-from outlast.config import load_cluster
-from outlast.errors import ClusterError
-from outlast.hosts.base import Host
-from outlast.hosts.state import labs_folder, state_folder
-from outlast.plugins.etcd import member as etcd
-from outlast.plugins.patroni.system import PatroniSystem, PatroniTimeouts
-from outlast.systems.registry import SYSTEMS
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.hosts.base import Host
+from outlast._internal.lab.hosts.state import labs_folder, state_folder
+from outlast._internal.lab.interfaces.registry import SYSTEMS
+from outlast._internal.systems.etcd import member as etcd
+from outlast._internal.systems.patroni.system import PatroniSystem, PatroniTimeouts
 
 pytestmark = pytest.mark.lab
 
@@ -81,7 +81,7 @@ def on_small_disk(mib: int, script: str) -> subprocess.CompletedProcess[str]:
     """Run a shell script with a tmpfs of that size on the state folder; ``$H`` is the program."""
     root = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
     mounted = f'mount -t tmpfs -o size={mib}m none "$OUTLAST_STATE"; {script}'
-    program = f"{sys.executable} -m outlast.cli.main"
+    program = f"{sys.executable} -m outlast._internal.frontends.cli.main"
     return subprocess.run(
         ["unshare", *root, "--mount", "sh", "-c", mounted],
         env={**os.environ, "H": program, "OUTLAST_STATE": str(state_folder())},

@@ -116,5 +116,5 @@ def test_make_systems_and_hints_name_packages_that_debian_13_has(debian_13: Debi
     script = debian_13.put(CHECKOUT / "tools/systems.sh")
     debian_13.run(f"apt-get update -qq; apt-get install --simulate $(sh {script} --list)", uid=0)
     assert "postgresql-17-repmgr" in debian_13.run(f"sh {script} --list").split()
-    hint = "from outlast.plugins.postgres.builds.packages import postgres_package_hint as hint; print(hint('-repmgr'))"
+    hint = "from outlast._internal.postgres.builds import packages; print(packages.postgres_package_hint('-repmgr'))"
     assert debian_13.run(f'python -c "{hint}"').split()[-1] == "postgresql-17-repmgr"

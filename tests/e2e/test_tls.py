@@ -15,17 +15,17 @@ from program import outlast
 from skips import require
 from waiting import until_async
 
-from outlast.checkers.overload import TOO_BUSY
-from outlast.clusters import lifecycle
-from outlast.config import load_cluster
-from outlast.faults.base import with_defaults
-from outlast.faults.registry import fault
-from outlast.hosts import certificates
-from outlast.hosts.base import Program
-from outlast.plugins.postgres.builds.install import installed
-from outlast.systems.base import Cluster
-from outlast.systems.http import HttpConnection
-from outlast.systems.registry import system
+from outlast._internal.base.config import load_cluster
+from outlast._internal.drill.faults.base import with_defaults
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.hosts import certificates
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.http import HttpConnection
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres.builds.install import installed
+from outlast._internal.results.checkers.overload import TOO_BUSY
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(400)]
 

@@ -12,8 +12,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from outlast import extras
-from outlast.experiments.suites.suite import skipped_report
+from outlast._internal.base import extras
+from outlast._internal.experiments.suites.suite import skipped_report
 
 PROJECT = tomllib.loads(Path("pyproject.toml").read_text())["project"]
 OPTIONAL = PROJECT["optional-dependencies"]
@@ -33,7 +33,7 @@ sys.meta_path[sys.meta_path.index(PathFinder)] = Without
 """
 """Hides modules from the import system, as if they were not installed."""
 
-OUTLAST = "from outlast.cli.main import run; sys.exit(run(sys.argv[1:]))"
+OUTLAST = "from outlast._internal.frontends.cli.main import run; sys.exit(run(sys.argv[1:]))"
 RAFTLOG = "from raftlog.cli import main; sys.exit(main(sys.argv[1:]))"
 
 
@@ -140,11 +140,17 @@ def test_no_other_command_needs_an_extra(tmp_path: Path) -> None:
     every = tuple(module for modules in extras.EXTRAS.values() for module in modules)
     code = """
 from importlib import import_module
-from outlast.cli.main import COMMANDS
+from outlast._internal.frontends.cli.main import COMMANDS
 for module in sorted(set(COMMANDS.values())):
-    import_module(f"outlast.cli.{module}")
-import outlast.api, outlast.pytest_plugin, outlast.run.drill, outlast.clusters.machine_checks, outlast.report.html.page
-import outlast.experiments.suites.suite, outlast.plugins.postgres.soak, outlast.plugins.monitoring.exporter.main
+    import_module(f"outlast._internal.frontends.cli.{module}")
+import outlast._internal.frontends.api
+import outlast.pytest_plugin
+import outlast._internal.drill.run.drill
+import outlast._internal.lab.clusters.machine_checks
+import outlast._internal.results.report.html.page
+import outlast._internal.experiments.suites.suite
+import outlast._internal.postgres.soak
+import outlast._internal.monitoring.exporter.main
 print("all of them")
 """
     done = run_without(every, code, [], tmp_path)

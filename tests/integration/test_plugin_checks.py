@@ -8,21 +8,21 @@ import sys
 
 import pytest
 
-from outlast.config import DrillSpec, to_document
-from outlast.history.history import History
-from outlast.history.sketch import sketch
-from outlast.history.store import RunDocument, load_run, save_run
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import DrillSpec, to_document
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.results.history.store import RunDocument, load_run, save_run
 
 PLUGIN = """
 from dataclasses import dataclass, replace
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.definition import LIMITS, CheckDefinition, LimitDefinition, LimitKind, Per
-from outlast.checkers.models import ModelDefinition
-from outlast.history.formats.definition import FormatDefinition
-from outlast.history.sketch import sketch
-from outlast.registry import Plugin
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.definition import LIMITS, CheckDefinition, LimitDefinition, LimitKind, Per
+from outlast._internal.results.checkers.models import ModelDefinition
+from outlast._internal.results.history.formats.definition import FormatDefinition
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.base.registry import Plugin
 
 @dataclass(frozen=True)
 class Busy:
@@ -60,7 +60,7 @@ def site(tmp_path):
 @pytest.fixture
 def outlast(site):
     def run(*arguments):
-        command = [sys.executable, "-m", "outlast.cli.main", *map(str, arguments)]
+        command = [sys.executable, "-m", "outlast._internal.frontends.cli.main", *map(str, arguments)]
         env = {**os.environ, "PYTHONPATH": str(site)}
         return subprocess.run(command, env=env, capture_output=True, text=True, timeout=scaled(60))
 
@@ -140,10 +140,10 @@ def test_its_format_is_detected_and_judged_by_its_model(outlast, tmp_path):
 def test_choosing_the_checks_of_a_drill_imports_no_checker():
     program = """
 import sys
-from outlast.config import load_drill
-from outlast.run.checks import validate_checks
+from outlast._internal.base.config import load_drill
+from outlast._internal.drill.run.checks import validate_checks
 validate_checks(load_drill("primary-power-off"))
-print(*(name for name in sys.modules if name.startswith("outlast.checkers.") and name.count(".") > 2))
+print(*(name for name in sys.modules if name.startswith("outlast._internal.results.checkers.") and name.count(".") > 2))
 """
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=scaled(60))
     assert {name.rpartition(".")[2] for name in done.stdout.split()} == {"checks"}, done.stderr

@@ -7,13 +7,13 @@ import sys
 
 import pytest
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 
 FILES = {
     "acme-1.dist-info/METADATA": "Metadata-Version: 2.1\nName: acme\nVersion: 1\n",
     "acme-1.dist-info/entry_points.txt": "[outlast.plugins]\nacme = acme:PLUGIN\n",
     "acme/__init__.py": """
-from outlast.registry import Plugin
+from outlast._internal.base.registry import Plugin
 PLUGIN = Plugin(
     systems={"acme": ".parts:AcmeSystem"},
     faults={"acme_loss": ".parts:AcmeLoss"},
@@ -25,11 +25,11 @@ PLUGIN = Plugin(
 )
 """,
     "acme/parts.py": """
-from outlast.experiments.campaigns.chaos import Choice, Scenario
-from outlast.experiments.suites.definition import SuiteCheck
-from outlast.faults.network.net_loss import NetLoss
-from outlast.plugins.postgres.routes.libpq import LibpqRoute
-from outlast.plugins.raftlog.system import RaftlogSystem
+from outlast._internal.experiments.campaigns.chaos import Choice, Scenario
+from outlast._internal.experiments.suites.definition import SuiteCheck
+from outlast._internal.drill.faults.network.net_loss import NetLoss
+from outlast._internal.postgres.routes.libpq import LibpqRoute
+from outlast._internal.systems.raftlog.system import RaftlogSystem
 
 class AcmeSystem(RaftlogSystem):
     name = "acme"
@@ -60,7 +60,7 @@ def outlast(tmp_path):
         (tmp_path / name).write_text(text)
 
     def run(*arguments, **variables):
-        command = [sys.executable, "-m", "outlast.cli.main", *arguments]
+        command = [sys.executable, "-m", "outlast._internal.frontends.cli.main", *arguments]
         env = {**os.environ, "PYTHONPATH": str(tmp_path), "OUTLAST_CHAOS_LOG_DIR": str(tmp_path), **variables}
         return subprocess.run(command, env=env, capture_output=True, text=True, timeout=scaled(60))
 

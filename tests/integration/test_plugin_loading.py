@@ -8,19 +8,19 @@ from types import SimpleNamespace
 
 import pytest
 
-from outlast.config import load_cluster
-from outlast.plugins.streaming.cluster import StreamingCluster
-from outlast.plugins.streaming.system import StreamingSystem, users
-from outlast.registry import Plugin
-from outlast.systems import credentials
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.registry import Plugin
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces import credentials
+from outlast._internal.systems.streaming.cluster import StreamingCluster
+from outlast._internal.systems.streaming.system import StreamingSystem, users
 
 GOOD = """
-from outlast.registry import Plugin
+from outlast._internal.base.registry import Plugin
 PLUGIN = Plugin(faults={"hiccup": ".faults:Hiccup"}, presets="presets/*.yaml")
 """
 HICCUP = """
-from outlast.faults.network.net_loss import NetLoss
+from outlast._internal.drill.faults.network.net_loss import NetLoss
 class Hiccup(NetLoss):
     name = "hiccup"
 """
@@ -46,7 +46,7 @@ def install(tmp_path):
 def outlast(tmp_path):
     def run(*arguments):
         return subprocess.run(
-            [sys.executable, "-m", "outlast.cli.main", *arguments],
+            [sys.executable, "-m", "outlast._internal.frontends.cli.main", *arguments],
             env={**os.environ, "PYTHONPATH": str(tmp_path)},
             capture_output=True,
             text=True,
@@ -121,9 +121,9 @@ def test_a_drill_with_a_part_that_cannot_be_imported_is_refused(install, outlast
 
 PARTS = """
 from outlast import sdk
-from outlast.plugins.postgres.routes.libpq import LibpqRoute
-from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.plugins.streaming.system import StreamingSystem
+from outlast._internal.postgres.routes.libpq import LibpqRoute
+from outlast._internal.postgres.workloads.base import SqlWorkload
+from outlast._internal.systems.streaming.system import StreamingSystem
 from good.faults import Hiccup
 
 class Plain:
@@ -229,7 +229,7 @@ def test_a_system_with_a_mistake_is_refused(install, outlast, part, line):
 def test_a_variant_of_streaming_needs_no_preset_and_can_refuse_the_inherited_export(
     install, outlast, tmp_path
 ):
-    traits = "traits={'mine': 'outlast.plugins.postgres.traits:SERVER_TRAITS'}"
+    traits = "traits={'mine': 'outlast._internal.postgres.traits:SERVER_TRAITS'}"
     init = f"from outlast.sdk import Plugin\nPLUGIN = Plugin(systems={{'mine': '.parts:Variant'}}, {traits})"
     install("variant", init, parts=PARTS)
     assert outlast("validate", "mine").stdout == "mine: cluster mine: mine, 3 nodes\n"

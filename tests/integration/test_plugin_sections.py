@@ -8,16 +8,16 @@ import sys
 
 import pytest
 
-from outlast.cli import main
-from outlast.config import ClusterSpec, DrillSpec, to_document
-from outlast.history.history import History
-from outlast.history.sketch import sketch
-from outlast.history.store import RunDocument, save_run
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import ClusterSpec, DrillSpec, to_document
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.frontends.cli import main
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.results.history.store import RunDocument, save_run
 
 FILES = {
     "store/__init__.py": """
-from outlast.registry import Plugin
+from outlast._internal.base.registry import Plugin
 PLUGIN = Plugin(
     systems={"store": ".system:SYSTEM"},
     traits={"store": ".section:TRAITS"},
@@ -27,9 +27,9 @@ WRONG = Plugin(sections={"misnamed": ".section:SECTION"})
 """,
     "store/section.py": """
 from pydantic import Field
-from outlast.config.fields import Size, Switch
-from outlast.config.sections import ClusterSection, settings_class
-from outlast.config.traits import SystemTraits
+from outlast._internal.base.config.fields import Size, Switch
+from outlast._internal.base.config.sections import ClusterSection, settings_class
+from outlast._internal.base.config.traits import SystemTraits
 
 @settings_class
 class StoreSettings:
@@ -47,8 +47,8 @@ TRAITS = SystemTraits(node_prefix="store", routes=("direct",), builds=("stored",
 }
 PRELUDE = """
 import dataclasses, json, pathlib, sys, pydantic
-from outlast.config import *
-from outlast.errors import OutlastError
+from outlast._internal.base.config import *
+from outlast._internal.base.errors import OutlastError
 
 def refusal(call, *arguments):
     try:
@@ -83,7 +83,7 @@ def evaluate(tmp_path):
 def test_a_section_is_set_by_a_drill_and_by_overrides_and_is_read_back(evaluate):
     statements = """
 from store.section import SECTION
-from outlast.config.writing import written, written_drill
+from outlast._internal.base.config.writing import written, written_drill
 drill = load_drill("drill.yaml")
 spec = load_cluster(drill.cluster.preset, ["store.fsync=off", "bin.stored=/opt/x"], needs=drill.cluster)
 assert (SECTION.of(spec).quorum, SECTION.of(spec).fsync) == (3, False)
@@ -102,7 +102,7 @@ assert load_cluster(needs.preset, needs=needs) == spec
 
 def test_mistakes_are_refused_with_their_place(evaluate):
     typo, value, system, foreign = evaluate(
-        "from outlast.clusters.spec_refusal import ignored_section",
+        "from outlast._internal.lab.clusters.spec_refusal import ignored_section",
         """[refusal(load_cluster, "typo.yaml"), refusal(load_cluster, "store", ["store.quorum=0"]),
         refusal(load_cluster, "store", ["system=stor"]), ignored_section(ClusterSpec(store={"quorum": 3}))]""",
     )
@@ -114,7 +114,7 @@ def test_mistakes_are_refused_with_their_place(evaluate):
 
 def test_a_section_is_listed_and_is_in_the_schema_unless_its_key_is_wrong(evaluate):
     rows, schema = evaluate(
-        "from outlast.config.settings import settings",
+        "from outlast._internal.base.config.settings import settings",
         """[[(row.scope, row.key, row.default) for row in settings()],
         pydantic.TypeAdapter(ClusterSpec).json_schema()["properties"]]""",
     )
@@ -136,7 +136,7 @@ spec, _ = load_cluster("patroni-3dcs", cluster), stored_drill({}, "", drill)
         "[to_document(spec), list(sys.modules)]",
     )
     assert "store" not in document
-    assert not {"store", "psycopg", "outlast.systems.base"} & set(modules)
+    assert not {"store", "psycopg", "outlast._internal.lab.interfaces.base"} & set(modules)
 
 
 def test_stored_documents_outlive_the_plugin(evaluate, tmp_path):

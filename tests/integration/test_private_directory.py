@@ -10,12 +10,12 @@ pytestmark = pytest.mark.lab
 ENTER = """
 import os, sys
 from pathlib import Path
-from outlast.hosts.agent import syscalls
+from outlast._internal.lab.hosts.agent import syscalls
 
 ids = os.geteuid(), os.getegid()
 syscalls.unshare(syscalls.CLONE_NEWUSER | syscalls.CLONE_NEWNS)
 syscalls.map_user(0, *ids)
-from outlast.plugins.postgres._application import private_directory
+from outlast._internal.postgres.application import private_directory
 
 folder, store, script = Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3]
 private_directory.make_private(folder, store, [folder / "runs"])

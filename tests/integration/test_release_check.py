@@ -11,11 +11,11 @@ from typing import Any
 import pytest
 from tools.release_check import judge, plan, runner
 
-from outlast.config import load_cluster, load_drill
-from outlast.config.loader import drill_names, drill_suites
-from outlast.experiments.suites.definition import suite_names
-from outlast.experiments.suites.expected import expected_of
-from outlast.registry import default_system
+from outlast._internal.base.config import load_cluster, load_drill
+from outlast._internal.base.config.loader import drill_names, drill_suites
+from outlast._internal.base.registry import default_system
+from outlast._internal.experiments.suites.definition import suite_names
+from outlast._internal.experiments.suites.expected import expected_of
 
 PASSES = judge.Declaration()
 FAILS = judge.Declaration(frozenset({"outage"}))

@@ -18,23 +18,23 @@ from reports import run_of
 from secret_samples import ORDINARY, ORDINARY_IN_LOGS, SECRET, WITH_SECRET, WITH_SECRET_IN_FILES
 from sound_files import PATRONI, edited, write
 
-from outlast._private_files import write_private
-from outlast._secrets import hide, redacted, redacted_arguments, redacted_log, redacted_value
-from outlast.cli.experiments import campaigns
-from outlast.clusters.early_exit import excerpt
-from outlast.config import load_cluster
-from outlast.config.document import parse_document
-from outlast.config.importers.base import without_secrets
-from outlast.experiments.campaigns.outcome import RunEnd, row
-from outlast.experiments.campaigns.workers import WorkerExecutor
-from outlast.history.store import RunDocument, save_run
-from outlast.plugins._deployment.log_text import clean
-from outlast.plugins._stack.collect.passwords import Passwords
-from outlast.plugins.postgres._application.process_names import ProcessNames
-from outlast.plugins.postgres.clients.own_program import ProgramWorker
-from outlast.plugins.postgres.editing.diff import holds_secret
-from outlast.run import _stored_configuration, node_logs
-from outlast.workloads import WorkerConfig
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.document import parse_document
+from outlast._internal.base.config.importers.base import without_secrets
+from outlast._internal.base.private_files import write_private
+from outlast._internal.base.secrets import hide, redacted, redacted_arguments, redacted_log, redacted_value
+from outlast._internal.deployment.collect.passwords import Passwords
+from outlast._internal.deployment.log_text import clean
+from outlast._internal.drill.run import node_logs, stored_configuration
+from outlast._internal.drill.workloads import WorkerConfig
+from outlast._internal.experiments.campaigns.outcome import RunEnd, row
+from outlast._internal.experiments.campaigns.workers import WorkerExecutor
+from outlast._internal.frontends.cli.experiments import campaigns
+from outlast._internal.lab.clusters.early_exit import excerpt
+from outlast._internal.postgres.application.process_names import ProcessNames
+from outlast._internal.postgres.clients.own_program import ProgramWorker
+from outlast._internal.postgres.editing.diff import holds_secret
+from outlast._internal.results.history.store import RunDocument, save_run
 
 
 def collected(line: str) -> str:
@@ -158,23 +158,23 @@ def test_an_error_does_not_repeat_a_secret_argument(command):
 
 
 def test_help_does_not_import_the_detector():
-    code = "import sys; from outlast.cli.main import run; run(['--help']); print(*sys.modules)"
+    code = "import sys; from outlast._internal.frontends.cli.main import run; run(['--help']); print(*sys.modules)"
     output = subprocess.check_output([sys.executable, "-c", code], text=True, timeout=60)
     assert "Usage: outlast" in output
-    assert "outlast._secrets" not in output
+    assert "outlast._internal.base.secrets" not in output
 
 
 def test_a_stored_run_has_no_secret(tmp_path, monkeypatch):
     log, run, spec = tmp_path / "a.conf", tmp_path / "run", load_cluster("patroni")
     log.write_text("\n".join(WITH_SECRET + ORDINARY))
     monkeypatch.setattr(node_logs, "log_files", lambda *_: {"server": log})
-    monkeypatch.setattr(_stored_configuration, "service_of", lambda *_: None)
+    monkeypatch.setattr(stored_configuration, "service_of", lambda *_: None)
     lab = SimpleNamespace(hosts={spec.nodes[0].name: SimpleNamespace(folder=tmp_path)})
     cluster = SimpleNamespace(
         spec=spec, lab=lab, credentials=SimpleNamespace(passwords={}), _config_files=["*.conf"]
     )
     document = RunDocument("d", "patroni", "fast", 1, "", "", "pass", drill={"notes": WITH_SECRET})
-    save_run(run, partition_history(), _stored_configuration.without_secrets(document))
+    save_run(run, partition_history(), stored_configuration.without_secrets(document))
     node_logs.store_logs(cluster, run)
     assert leaks(stored_in(run)) == []
     assert "\n".join(ORDINARY) in stored_in(run / "logs")

@@ -16,8 +16,8 @@ from kubernetes.documented_role import documented_user
 from program import Done, command, outlast
 
 from kubernetes import images
-from outlast.history.store import load_run
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.results.history.store import load_run
 
 pytestmark = pytest.mark.slow
 

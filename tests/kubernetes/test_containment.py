@@ -15,7 +15,7 @@ from kubernetes.database import Database
 from residue import traces
 
 from kubernetes import host, lifetime
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 
 
 def test_pods_and_services_are_reached_only_by_the_direct_route(database: Database) -> None:

@@ -12,11 +12,11 @@ import pytest
 from kubernetes.api import CONTEXT
 
 from kubernetes import images
-from outlast.plugins.kubernetes._assess import fence_probe
-from outlast.plugins.kubernetes._fence import ECHO_PORT, FENCE, fence_policy
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.relay_manifest import RelayPlan
+from outlast._internal.assess.kubernetes import fence_probe
+from outlast._internal.places.kubernetes.fence import ECHO_PORT, FENCE, fence_policy
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.relay_manifest import RelayPlan
 
 
 @pytest.fixture

@@ -16,9 +16,9 @@ from kubernetes.api import resource, wait
 from kubernetes.database import Database
 from waiting import until_async
 
-from outlast.clock import now_ns
-from outlast.clusters import lookup
-from outlast.plugins.kubernetes.cluster import KubernetesCluster
+from outlast._internal.base.clock import now_ns
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.places.kubernetes.cluster import KubernetesCluster
 
 pytestmark = pytest.mark.slow
 

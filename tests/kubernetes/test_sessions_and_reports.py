@@ -19,11 +19,11 @@ from kubernetes.database import Database
 from program import outlast
 from ruamel.yaml import YAML
 
-from outlast import api
-from outlast.clock import now_ns
-from outlast.history.op import Outcome
-from outlast.history.store import load_run
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.frontends import api
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.store import load_run
 
 USERS_TEST = """
 import json, pathlib, psycopg

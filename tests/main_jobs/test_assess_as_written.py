@@ -7,8 +7,8 @@ import pytest
 from program import outlast
 from skips import needs
 
-from outlast.config import load_cluster
-from outlast.systems.registry import system
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.interfaces.registry import system
 
 FILES = Path(__file__).parents[1] / "support/stacks/patroni-loose"
 PARTITION = "primary-partition"

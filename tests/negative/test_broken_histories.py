@@ -10,12 +10,12 @@ from dataclasses import replace
 import pytest
 from histories import Row, Story, content, fault, refused, steady
 
-from outlast.checkers.availability.outage import Outage
-from outlast.checkers.base import Checker, Verdict
-from outlast.checkers.durability.lost_writes import LostWrites
-from outlast.checkers.durability.replicas_equal import ReplicasEqual
-from outlast.checkers.durability.split_brain import SplitBrain
-from outlast.history.op import Outcome
+from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.checkers.base import Checker, Verdict
+from outlast._internal.results.checkers.durability.lost_writes import LostWrites
+from outlast._internal.results.checkers.durability.replicas_equal import ReplicasEqual
+from outlast._internal.results.checkers.durability.split_brain import SplitBrain
+from outlast._internal.results.history.op import Outcome
 
 ALL: list[Checker] = [LostWrites(), Outage(limit=3.5), SplitBrain(), ReplicasEqual()]
 

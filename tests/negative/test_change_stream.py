@@ -9,9 +9,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from outlast.checkers.base import Finding, Verdict, run_checker
-from outlast.errors import HistoryError
-from outlast.history.changes import (
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.postgres.workloads.cdc.checker import ChangeStream
+from outlast._internal.results.checkers.base import Finding, Verdict, run_checker
+from outlast._internal.results.history.changes import (
     CHANGES_FILE,
     RowDelivered,
     StreamBroke,
@@ -21,10 +22,9 @@ from outlast.history.changes import (
     event_line,
     read_changes,
 )
-from outlast.history.history import FinalRead, History
-from outlast.history.sketch import sketch
-from outlast.history.store import RunDocument, load_run, save_run
-from outlast.plugins.postgres.workloads.cdc.checker import ChangeStream
+from outlast._internal.results.history.history import FinalRead, History
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.results.history.store import RunDocument, load_run, save_run
 
 SERIAL = "0 does cdc 1\n0 does cdc 2\n0 does cdc 3"
 FIRST = StreamStarted("old", 1, 50, 50, 50, True)

@@ -9,14 +9,14 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from outlast.checkers.base import Verdict
-from outlast.history.history import FinalRead, History
-from outlast.history.op import Outcome
-from outlast.history.reading import read_ops
-from outlast.history.recorder import Recorder
-from outlast.plugins.postgres.workloads.drivers.checker import ExactlyOnce, Reconnect
-from outlast.report.html.losses import loss_groups
-from outlast.report.html.series import lost_writes
+from outlast._internal.postgres.workloads.drivers.checker import ExactlyOnce, Reconnect
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.history import FinalRead, History
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.reading import read_ops
+from outlast._internal.results.history.recorder import Recorder
+from outlast._internal.results.report.html.losses import loss_groups
+from outlast._internal.results.report.html.series import lost_writes
 
 Attempt = tuple[int, float, Outcome | None, str]
 """Order, second, outcome (None: it never ends), error."""

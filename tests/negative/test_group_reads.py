@@ -10,13 +10,13 @@ import numpy as np
 import pytest
 from in_process_log import load_one_node
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.clock import deadline_ns, now_ns
-from outlast.history.history import FinalRead, History
-from outlast.history.sketch import sketch
-from outlast.plugins.kafka.group_client import KafkaMember
-from outlast.plugins.kafka.group_reads import GroupReads
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import deadline_ns, now_ns
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.history.history import FinalRead, History
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.systems.kafka.group_client import KafkaMember
+from outlast._internal.systems.kafka.group_reads import GroupReads
 from raftlog.groups.events import Heartbeat, Reply
 from raftlog.groups.rebalance import Rebalance
 from raftlog.store import consumer_groups

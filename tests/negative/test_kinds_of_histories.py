@@ -10,12 +10,12 @@ import json
 
 import pytest
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.transactions.check import ListAppend, RwRegister
-from outlast.clock import deadline_ns
-from outlast.history.formats.events import EventPairer
-from outlast.history.history import History
-from outlast.history.op import Outcome
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.transactions.check import ListAppend, RwRegister
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Outcome
 
 KEYS = "xyztu"
 ENDS = {"": Outcome.OK, "fail ": Outcome.FAIL, "info ": Outcome.INFO}

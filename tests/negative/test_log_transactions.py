@@ -11,13 +11,13 @@ import numpy as np
 import pytest
 from in_process_log import load_one_node
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.clock import deadline_ns
-from outlast.history.history import FinalRead, History
-from outlast.history.sketch import sketch
-from outlast.plugins.generic.workloads.log import contents_of
-from outlast.plugins.kafka.log_copies import copy_of
-from outlast.plugins.kafka.transaction_checker import LogTransactions
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.history.history import FinalRead, History
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.systems.generic.workloads.log import contents_of
+from outlast._internal.systems.kafka.log_copies import copy_of
+from outlast._internal.systems.kafka.transaction_checker import LogTransactions
 from raftlog.store.transaction_index import TransactionIndex
 from raftlog.store.transactions import TransactionalId, Transactions
 

@@ -8,14 +8,14 @@ from typing import Any
 
 import pytest
 
-from outlast.checkers.base import Verdict
-from outlast.checkers.transactions.check import RwRegister
-from outlast.checkers.transactions.consistency import ORDERS
-from outlast.clock import deadline_ns
-from outlast.history.op import Ops
-from outlast.history.sketch import sketch
-from outlast.history.txn import transactions
-from outlast.testing.simulated_history import serial_history
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.checkers.transactions.check import RwRegister
+from outlast._internal.results.checkers.transactions.consistency import ORDERS
+from outlast._internal.results.history.op import Ops
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.results.history.txn import transactions
+from outlast._internal.testing.simulated_history import serial_history
 
 PAIRS = 1_500
 

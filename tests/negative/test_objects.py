@@ -5,20 +5,20 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.checkers.base import Checker, Verdict
-from outlast.checkers.consistency.counter import CounterBounds
-from outlast.checkers.consistency.sessions import SessionGuarantees
-from outlast.checkers.consistency.set_full import SetFull
-from outlast.checkers.consistency.unique_ids import UniqueIds
-from outlast.checkers.linearizable.check import Linearizable
-from outlast.checkers.logs.log import Log
-from outlast.checkers.logs.total_queue import TotalQueue
-from outlast.checkers.transactions.bank import Bank
-from outlast.checkers.transactions.long_fork import LongFork
-from outlast.clock import deadline_ns
-from outlast.errors import HistoryError
-from outlast.history.history import History
-from outlast.history.sketch import sketch
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.checkers.base import Checker, Verdict
+from outlast._internal.results.checkers.consistency.counter import CounterBounds
+from outlast._internal.results.checkers.consistency.sessions import SessionGuarantees
+from outlast._internal.results.checkers.consistency.set_full import SetFull
+from outlast._internal.results.checkers.consistency.unique_ids import UniqueIds
+from outlast._internal.results.checkers.linearizable.check import Linearizable
+from outlast._internal.results.checkers.logs.log import Log
+from outlast._internal.results.checkers.logs.total_queue import TotalQueue
+from outlast._internal.results.checkers.transactions.bank import Bank
+from outlast._internal.results.checkers.transactions.long_fork import LongFork
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.sketch import sketch
 
 SOUND: list[tuple[Checker, str]] = [
     (Linearizable("register"), "0 does write 1\n1 invoke write 2\n2 does read 1\n2 does read 2\n1 ok"),
@@ -223,7 +223,7 @@ def test_an_inconclusive_history_is_unknown(checker: Checker, text: str, why: st
 
 
 def test_negative_suite_breaks_every_model() -> None:
-    from outlast.checkers.linearizable.models import MODELS
+    from outlast._internal.results.checkers.linearizable.models import MODELS
 
     broken = {checker.model for checker, *_ in BROKEN if isinstance(checker, Linearizable)}
     assert broken == set(MODELS)

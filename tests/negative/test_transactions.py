@@ -11,14 +11,14 @@ import re
 import pytest
 
 import outlast
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.transactions.check import ListAppend, RwRegister
-from outlast.checkers.transactions.consistency import BY_SIGHT, LEVELS, PROSCRIBED
-from outlast.clock import deadline_ns
-from outlast.history.history import History
-from outlast.history.op import Ops
-from outlast.history.sketch import sketch
-from outlast.testing.simulated_history import serial_history
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.transactions.check import ListAppend, RwRegister
+from outlast._internal.results.checkers.transactions.consistency import BY_SIGHT, LEVELS, PROSCRIBED
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Ops
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.testing.simulated_history import serial_history
 
 # Overlapping transactions are all invoked first and then end. Those written with "does" run in sequence.
 TOGETHER = "0 invoke txn\n1 invoke txn\n2 invoke txn\n3 invoke txn\n"

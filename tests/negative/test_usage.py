@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.cli.main import run
-from outlast.clusters.lookup import labs
+from outlast._internal.frontends.cli.main import run
+from outlast._internal.lab.clusters.lookup import labs
 
 
 @pytest.mark.parametrize(

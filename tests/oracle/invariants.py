@@ -16,8 +16,8 @@ from typing import Any
 from definitions import ILLEGAL, Op, has_legal_order, same
 from random_histories import VALUES
 
-from outlast.history.formats.events import EventPairer
-from outlast.history.op import Ops, Outcome
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.op import Ops, Outcome
 
 State = defaultdict[Any, list[Any]]
 Answer = tuple[str, Any, Any]

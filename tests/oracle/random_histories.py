@@ -9,8 +9,8 @@ from typing import Any
 
 from definitions import ILLEGAL, OBJECTS, Op
 
-from outlast.history.formats.events import EventPairer
-from outlast.history.op import Ops, Outcome
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.op import Ops, Outcome
 
 OWNED = ("owner-mutex", "reentrant-mutex")
 """Models whose calls have their process as their value."""

@@ -13,9 +13,9 @@ from typing import Any
 
 from levels import NIL, Txn, Value
 
-from outlast.history.formats.events import EventPairer
-from outlast.history.formats.sessions import SessionTxn, session_ops
-from outlast.history.op import Ops, Outcome
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.formats.sessions import SessionTxn, session_ops
+from outlast._internal.results.history.op import Ops, Outcome
 
 KEYS = ("0", "1", '":a"', '"a"', "true", "1.0", "null", "[1, 2]", '"1"')
 VALUES = (

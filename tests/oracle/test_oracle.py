@@ -17,16 +17,16 @@ from levels import holds
 from random_histories import object_history
 from random_txns import txn_history
 
-from outlast.checkers.base import worst
-from outlast.checkers.judge import MODELS, judge
-from outlast.checkers.linearizable import check, zones
-from outlast.checkers.transactions import version_order_check
-from outlast.checkers.transactions.check import ListAppend, RwRegister
-from outlast.checkers.transactions.consistency import LEVELS, ORDERS
-from outlast.clock import deadline_ns
-from outlast.history.history import History
-from outlast.history.op import Ops, Outcome
-from outlast.history.txn import transactions
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.results.checkers.base import worst
+from outlast._internal.results.checkers.judge import MODELS, judge
+from outlast._internal.results.checkers.linearizable import check, zones
+from outlast._internal.results.checkers.transactions import version_order_check
+from outlast._internal.results.checkers.transactions.check import ListAppend, RwRegister
+from outlast._internal.results.checkers.transactions.consistency import LEVELS, ORDERS
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Ops, Outcome
+from outlast._internal.results.history.txn import transactions
 
 HISTORIES = int(os.environ.get("OUTLAST_ORACLE_HISTORIES", "500"))
 SEED = int(os.environ.get("OUTLAST_ORACLE_SEED", "0"))

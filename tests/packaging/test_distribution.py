@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-NOT_IN_THE_WHEEL = ("src/outlast/testing/", "src/raftlog/testing/")
+NOT_IN_THE_WHEEL = ("src/outlast/_internal/testing/", "src/raftlog/testing/")
 SDIST_FILES = (
     "CHANGELOG.md",
     "CONTRIBUTING.md",
@@ -70,11 +70,11 @@ def test_the_wheel_holds_exactly_the_packages_and_the_examples(built: Path) -> N
     for folder in (
         "web/static",
         "report/html/templates",
-        "plugins/monitoring/page/static",
-        "plugins/monitoring/rules",
-        "plugins/monitoring/dashboards",
-        "plugins/pgpool/dashboards",
-        "plugins/pgpool/scripts",
+        "monitoring/page/static",
+        "monitoring/rules",
+        "monitoring/dashboards",
+        "systems/pgpool/dashboards",
+        "systems/pgpool/scripts",
     ):
         assert any(name.startswith(f"outlast/{folder}/") for name in held), folder
 

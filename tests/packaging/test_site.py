@@ -7,7 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from outlast.cli.main import COMMANDS
+from outlast._internal.frontends.cli.main import COMMANDS
 
 ROOT = Path(__file__).parents[2]
 SITE = ROOT / "build/site"

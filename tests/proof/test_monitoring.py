@@ -13,10 +13,10 @@ from program import outlast
 from skips import needs, require
 from waiting import until
 
-from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
-from outlast.plugins.monitoring.grafana.model import Dashboard
-from outlast.systems.programs import missing
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces.programs import missing
+from outlast._internal.monitoring.grafana.catalogue import DASHBOARDS
+from outlast._internal.monitoring.grafana.model import Dashboard
 
 pytestmark = [
     pytest.mark.timeout(900),

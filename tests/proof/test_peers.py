@@ -15,11 +15,11 @@ import pytest
 from skips import cannot
 
 import outlast
-from outlast.checkers.judge import judge
-from outlast.cli.results.histories import check
-from outlast.history.formats.sessions import SessionTxn, session_ops
-from outlast.history.history import History
-from outlast.history.op import Outcome
+from outlast._internal.frontends.cli.results.histories import check
+from outlast._internal.results.checkers.judge import judge
+from outlast._internal.results.history.formats.sessions import SessionTxn, session_ops
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Outcome
 
 VERDICTS = {"true": "pass", "good": "pass", "ok": "pass", "false": "fail", "bad": "fail"}
 

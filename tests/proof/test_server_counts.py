@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from program import outlast
 
-from outlast.history.store import load_run
+from outlast._internal.results.history.store import load_run
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
 PROGRAM = Path(__file__).parents[1] / "support/append_program.py"

@@ -12,15 +12,15 @@ from typing import Any
 import pytest
 from pydantic import TypeAdapter
 
-from outlast.config import DrillSpec
-from outlast.config.loader import load_cluster
-from outlast.errors import ConfigError, UnavailableError
-from outlast.plugins.patroni.features import package_folder
-from outlast.plugins.patroni.simulation.adapter import sql
-from outlast.plugins.patroni.simulation.model.postgres import Branch
-from outlast.plugins.patroni.simulation.simulator import PatroniSimulator
-from outlast.systems.registry import system
-from outlast.systems.simulation import SimulationError
+from outlast._internal.base.config import DrillSpec
+from outlast._internal.base.config.loader import load_cluster
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.simulation import SimulationError
+from outlast._internal.systems.patroni.features import package_folder
+from outlast._internal.systems.patroni.simulation.adapter import sql
+from outlast._internal.systems.patroni.simulation.model.postgres import Branch
+from outlast._internal.systems.patroni.simulation.simulator import PatroniSimulator
 
 PATRONI = system("patroni")
 POWER_OFF = {"at": 2, "fault": "host_power_off", "on": "primary", "heal": 30}

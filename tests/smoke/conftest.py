@@ -8,7 +8,7 @@ import pytest
 from residue import traces
 from waiting import until
 
-from outlast.hosts.state import labs_folder, state_folder
+from outlast._internal.lab.hosts.state import labs_folder, state_folder
 
 
 @pytest.fixture(autouse=True)

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 from program import outlast, outlast_in_process
 
-from outlast.faults.base import Injection
-from outlast.faults.registry import fault
-from outlast.systems.base import Cluster
+from outlast._internal.drill.faults.base import Injection
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.lab.interfaces.base import Cluster
 
 pytestmark = pytest.mark.lab
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import yaml
 
-from outlast.plugins._stack.review import review_files
+from outlast._internal.review.files import review_files
 
 STACKS = Path(__file__).parent / "stacks"
 HOSTS = {"two": ("db1", "db2"), "witness": ("db1", "db2", "witness"), "three": ("db1", "db2", "db3")}

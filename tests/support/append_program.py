@@ -11,9 +11,9 @@ from pathlib import Path
 
 import psycopg
 
-from outlast.history.op import Outcome
-from outlast.history.reading import read_ops
-from outlast.workloads import WORKLOADS, WorkerConfig
+from outlast._internal.drill.workloads import WORKLOADS, WorkerConfig
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.reading import read_ops
 
 append, url, folder = WORKLOADS["append"], os.environ["DATABASE_URL"], tempfile.mkdtemp()
 with psycopg.connect(url, autocommit=True) as db:

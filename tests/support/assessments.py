@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from outlast.history.assessment import (
+from outlast._internal.results.history.assessment import (
     AssessedFinding,
     Assessment,
     ConfigChange,

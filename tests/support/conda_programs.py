@@ -10,7 +10,7 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
-from outlast.plugins.postgres.builds.conda_settings import CHANNEL, conda_settings
+from outlast._internal.postgres.builds.conda_settings import CHANNEL, conda_settings
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "outlast-tests"
 INSTALL_TIMEOUT_S = 900

@@ -20,9 +20,9 @@ import docker
 from skips import cannot
 from waiting import until
 
-from outlast.hosts.docker import firewall
-from outlast.hosts.docker.daemon import ask_now
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.docker import firewall
+from outlast._internal.lab.hosts.docker.daemon import ask_now
 
 END_TIMEOUT_S = 30.0
 VARIABLE = "DOCKER_HOST"

@@ -7,7 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 
 SETTINGS = """
 import os

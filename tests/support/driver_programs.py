@@ -15,11 +15,17 @@ from textwrap import indent
 
 from skips import require
 
-from outlast.checkers._programs.advice import DEAD_HOST, EXITED, NEVER_RECONNECTED, READ_ONLY, SETTINGS
-from outlast.errors import UnavailableError
-from outlast.plugins.postgres.workloads.drivers.kit import KIT
-from outlast.plugins.postgres.workloads.drivers.toolchains import BUILD_TIMEOUT_S, toolchain
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.postgres.workloads.drivers.kit import KIT
+from outlast._internal.postgres.workloads.drivers.toolchains import BUILD_TIMEOUT_S, toolchain
+from outlast._internal.results.checkers.programs.advice import (
+    DEAD_HOST,
+    EXITED,
+    NEVER_RECONNECTED,
+    READ_ONLY,
+    SETTINGS,
+)
 
 _PYTHON = """\
 import asyncio, os, sys, time

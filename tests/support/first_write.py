@@ -20,14 +20,14 @@ from program import Done, command, outlast
 from residue import traces
 from waiting import until
 
-from outlast.clusters import lookup
-from outlast.history.access import writes
-from outlast.history.op import Outcome
-from outlast.history.reading import read_recent, recordings
-from outlast.history.store import RECORDINGS
-from outlast.hosts.state import runs_folder, state_folder
-from outlast.run.load import is_probe_name
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.run.load import is_probe_name
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.state import runs_folder, state_folder
+from outlast._internal.results.history.access import writes
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.reading import read_recent, recordings
+from outlast._internal.results.history.store import RECORDINGS
 
 START_TIMEOUT_S = 180.0
 EXIT_TIMEOUT_S = 90.0

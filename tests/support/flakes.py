@@ -9,7 +9,7 @@ import subprocess
 import sys
 from time import monotonic
 
-from outlast.report.statistics import wilson
+from outlast._internal.results.report.statistics import wilson
 
 LAST_LINES = 30
 

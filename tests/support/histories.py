@@ -6,9 +6,15 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from outlast.history.history import FaultRecord, FinalRead, History, NodeContent, NodeObservation
-from outlast.history.op import NEVER, Ops, Outcome, event_positions
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.history.history import (
+    FaultRecord,
+    FinalRead,
+    History,
+    NodeContent,
+    NodeObservation,
+)
+from outlast._internal.results.history.op import NEVER, Ops, Outcome, event_positions
 
 
 @dataclass

@@ -7,12 +7,12 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from outlast.history.history import History
-from outlast.history.reading import read_ops
-from outlast.timeout_scaling import scaled
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_worker import ProtocolWorker
-from outlast.workloads.read_back import ExternalFinalRead
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.protocol_worker import ProtocolWorker
+from outlast._internal.drill.workloads.read_back import ExternalFinalRead
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.reading import read_ops
 from raftlog.config import parse
 from raftlog.kafka.broker import KafkaBroker
 from raftlog.kafka.server import KafkaServer

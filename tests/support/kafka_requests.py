@@ -11,7 +11,7 @@ from typing import Any, get_args, get_type_hints
 from kio.index import load_request_schema, load_response_schema
 from kio.serial import entity_reader
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.config import split_address
 from raftlog.kafka import schemas
 from raftlog.kafka.apis import APIS

@@ -25,8 +25,8 @@ from program import outlast
 from verdicts import assert_sound
 from waiting import until
 
-from outlast.hosts.state import runs_folder
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.state import runs_folder
 
 ROOT = Path(__file__).parents[2]
 README = ROOT / "README.md"

@@ -9,16 +9,16 @@ from typing import Any
 import numpy as np
 from histories import Row, Story, content, ops, s, seen
 
-from outlast.checkers.availability.outage import Outage
-from outlast.checkers.base import Finding, run_checker, worst
-from outlast.checkers.durability.lost_writes import LostWrites
-from outlast.checkers.durability.replicas_equal import ReplicasEqual
-from outlast.checkers.durability.split_brain import SplitBrain
-from outlast.checkers.fault_effects import FaultEffects
-from outlast.history.history import FaultRecord, History, NodeObservation
-from outlast.history.op import Outcome
-from outlast.history.store import RunDocument, save_run
-from outlast.report.findings import finding_document
+from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.checkers.base import Finding, run_checker, worst
+from outlast._internal.results.checkers.durability.lost_writes import LostWrites
+from outlast._internal.results.checkers.durability.replicas_equal import ReplicasEqual
+from outlast._internal.results.checkers.durability.split_brain import SplitBrain
+from outlast._internal.results.checkers.fault_effects import FaultEffects
+from outlast._internal.results.history.history import FaultRecord, History, NodeObservation
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.store import RunDocument, save_run
+from outlast._internal.results.report.findings import finding_document
 
 CHECKERS = (FaultEffects(1), LostWrites(), Outage(limit=8.0), SplitBrain(), ReplicasEqual())
 CLIENTS = 6

@@ -25,8 +25,8 @@ import yaml
 from program import ORDINARY
 from waiting import until
 
-from outlast.plugins.postgres.builds.install import find
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.postgres.builds.install import find
 
 NODES = ("db1", "db2", "db3")
 SCOPE = "shop"

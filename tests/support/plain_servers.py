@@ -15,8 +15,8 @@ import psycopg
 from program import ORDINARY
 from waiting import until
 
-from outlast.plugins.postgres.builds.install import find
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.postgres.builds.install import find
 
 _AS_USER = ORDINARY if os.geteuid() == 0 else []
 _SETTINGS = """

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from outlast.plugins.pgpool.pcp import NodeInfo, PcpError, WatchdogInfo
-from outlast.plugins.pgpool.rest.balancer import ServerState
+from outlast._internal.systems.pgpool.pcp import NodeInfo, PcpError, WatchdogInfo
+from outlast._internal.systems.pgpool.rest.balancer import ServerState
 
 
 class FakePool:

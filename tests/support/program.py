@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from outlast.cli.main import run
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.frontends.cli.main import run
 
 ORDINARY = ["unshare", "--user", "--map-user=1000", "--map-group=1000", "--"]
 """Turns root into an unprivileged user: euid 1000 in a new user namespace."""
@@ -36,7 +36,7 @@ class Done:
 
 def command(*words: str, user: str | None = None) -> list[str]:
     prefix = ORDINARY if user == "ordinary" and os.geteuid() == 0 else []
-    return [*prefix, sys.executable, "-m", "outlast.cli.main", *words]
+    return [*prefix, sys.executable, "-m", "outlast._internal.frontends.cli.main", *words]
 
 
 def outlast(*words: str, user: str | None = None, timeout_s: float = 120, stdin: str | None = None) -> Done:

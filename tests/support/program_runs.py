@@ -5,9 +5,9 @@ from dataclasses import replace
 import numpy as np
 from histories import Row, Story, fault
 
-from outlast.checkers.availability.command import ENDED
-from outlast.history._programs import ProgramRecord, commit_function
-from outlast.history.op import Outcome
+from outlast._internal.results.checkers.availability.command import ENDED
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.programs import ProgramRecord, commit_function
 
 COMMITS = commit_function("command")
 

@@ -24,13 +24,13 @@ from pydantic import TypeAdapter
 
 import outlast
 import raftlog.cli
-from outlast import api, pytest_plugin
-from outlast.cli import main
-from outlast.cli.operate import balancers
-from outlast.cli.tools import listing
-from outlast.config.cluster import ClusterSpec
-from outlast.config.drill import DrillSpec
-from outlast.plugins.monitoring.exporter.metrics import LabCollector
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.drill import DrillSpec
+from outlast._internal.frontends import api, pytest_plugin
+from outlast._internal.frontends.cli import main
+from outlast._internal.frontends.cli.operate import balancers
+from outlast._internal.frontends.cli.tools import listing
+from outlast._internal.monitoring.exporter.metrics import LabCollector
 from raftlog.config import ENVIRONMENT, NodeConfig
 
 SNAPSHOT: Final = Path(__file__).with_name("released") / "surface.txt"
@@ -100,7 +100,9 @@ def _api() -> Lines:
     for name in dir(outlast):
         yield from _python(getattr(outlast, name), f"outlast.{name}")
     for name in api.__all__:
-        yield from _python(None if name in dir(outlast) else getattr(api, name), f"outlast.api.{name}")
+        yield from _python(
+            None if name in dir(outlast) else getattr(api, name), f"outlast._internal.frontends.api.{name}"
+        )
     for page in (CHECKOUT / "docs").rglob("*.md"):
         for module, names in re.findall(r"(?m)^from (outlast\.[\w.]+) import ([\w, ]+)$", page.read_text()):
             yield from (f"import {module} {name}" for name in names.split(", "))

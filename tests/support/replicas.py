@@ -10,7 +10,7 @@ from typing import Any
 
 from waiting import until_async
 
-from outlast.systems.base import Cluster, HasServers
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
 
 PAGE = 8192
 LINE_POINTERS = 24

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from outlast.checkers.base import Verdict
-from outlast.report.findings import CheckResult
-from outlast.report.run_report import ModelOutage, OpCounts, OutagePhases, RunReport
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.run_report import ModelOutage, OpCounts, OutagePhases, RunReport
 
 
 def run_of(drill: str, verdict: str, *checks: CheckResult, **changes: Any) -> RunReport:

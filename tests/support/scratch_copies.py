@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import subprocess
 
-from outlast.hosts.docker._scratch import bridge_prefix
-from outlast.hosts.docker.compose import PROJECT, resources
-from outlast.hosts.state import labs_folder
+from outlast._internal.lab.hosts.docker.compose import PROJECT, resources
+from outlast._internal.lab.hosts.docker.scratch import bridge_prefix
+from outlast._internal.lab.hosts.state import labs_folder
 
 
 def left_of(project: str) -> list[str]:

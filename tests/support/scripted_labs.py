@@ -9,13 +9,13 @@ from typing import Any
 
 from reports import run_of
 
-from outlast.checkers.base import Evidence, Verdict, worst
-from outlast.config import ClusterSpec, DrillSpec, load_cluster
-from outlast.config.loader import load_drill_to_run
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.report.findings import CheckResult
-from outlast.report.run_report import OpCounts
-from outlast.units import NS_PER_S
+from outlast._internal.base.config import ClusterSpec, DrillSpec, load_cluster
+from outlast._internal.base.config.loader import load_drill_to_run
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.results.checkers.base import Evidence, Verdict, worst
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.run_report import OpCounts
 
 
 @dataclass(frozen=True)

@@ -15,7 +15,7 @@ from typing import Any
 
 from program import command
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 
 END_S = 30
 

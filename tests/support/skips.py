@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.systems.programs import missing
+from outlast._internal.lab.interfaces.programs import missing
 
 COMPLETE = "OUTLAST_TESTS_COMPLETE"
 LACKING = "not provided: "

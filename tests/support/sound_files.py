@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from outlast.plugins.postgres.importers.evidence import ImportOptions
-from outlast.plugins.postgres.importers.importing import import_files
-from outlast.plugins.postgres.importers.this_machine import ThisMachine
+from outlast._internal.translate.evidence import ImportOptions
+from outlast._internal.translate.importing import import_files
+from outlast._internal.translate.this_machine import ThisMachine
 
 _PATRONI = """\
 scope: billing

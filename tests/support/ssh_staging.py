@@ -16,14 +16,14 @@ from program import command
 from strangers import serve_ssh, start_patroni, traces, write_json
 from waiting import until
 
-from outlast.clusters import lookup
-from outlast.config import load_cluster, to_document
-from outlast.plugins.attached.attachment import attach, read_file
-from outlast.plugins.attached.discovery import discover
-from outlast.plugins.attached.spec import OFFERED_FAULTS
-from outlast.plugins.patroni.settings import REST_PORT, REST_USER
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.base.config import load_cluster, to_document
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_until_ready
+from outlast._internal.places.attached.attachment import attach, read_file
+from outlast._internal.places.attached.discovery import discover
+from outlast._internal.places.attached.spec import OFFERED_FAULTS
+from outlast._internal.systems.patroni.settings import REST_PORT, REST_USER
 
 
 @dataclass

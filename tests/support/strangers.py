@@ -13,8 +13,8 @@ from typing import Any
 from program import command, outlast
 from waiting import until_async
 
-from outlast import timeout_scaling
-from outlast.hosts.base import Host, Lab, Program
+from outlast._internal.base import timeout_scaling
+from outlast._internal.lab.hosts.base import Host, Lab, Program
 
 BIN = str(max(Path("/usr/lib/postgresql").glob("*/bin"), default="/usr/lib/postgresql/none/bin"))
 AS_POSTGRES = ["unshare", "--user", "--map-user=postgres", "--map-group=postgres", "--"]
@@ -23,8 +23,8 @@ SSH_PORT = 2222  # not the usual one: the agent has to find out which port to le
 
 _START_PATRONI = """
 import asyncio, pathlib, sys
-from outlast.hosts.base import Program
-from outlast.hosts.runtimes import host_here
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.hosts.runtimes import host_here
 folder = pathlib.Path(sys.argv[1])
 argv = ["patroni.__main__:main", str(folder / sys.argv[2])]
 patroni = Program("patroni", argv, "log/patroni.log", uid=1000, module=True)
@@ -40,7 +40,7 @@ grep -ls '^State:.T' /proc/[0-9]*/status
 
 def start_patroni(lab: Lab) -> list[str]:
     """Return the lab's equivalent of ``systemctl start patroni``."""
-    from outlast.plugins.patroni.servers import MEMBER_FILE
+    from outlast._internal.systems.patroni.servers import MEMBER_FILE
 
     return [sys.executable, "-c", _START_PATRONI, str(lab.folder / "hosts" / "{node}"), MEMBER_FILE]
 

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from program import command
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 
 QUESTION_TIMEOUT_S = 60.0
 

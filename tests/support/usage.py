@@ -7,7 +7,7 @@ from contextvars import copy_context
 
 import click
 
-from outlast.cli.main import outlast_command
+from outlast._internal.frontends.cli.main import outlast_command
 
 
 def check_command(arguments: Sequence[str]) -> None:

@@ -8,10 +8,10 @@ from collections.abc import AsyncIterator, Mapping
 from program import Done, command
 from strangers import AS_POSTGRES, BIN, shell
 
-from outlast import timeout_scaling
-from outlast.clusters import lookup
-from outlast.hosts.base import Host, Program
-from outlast.hosts.runtimes import NETNS, LabPlan, runtime
+from outlast._internal.base import timeout_scaling
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.hosts.runtimes import NETNS, LabPlan, runtime
 
 
 @contextlib.asynccontextmanager

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from outlast.checkers.overload import AsPlanned, is_by_time
+from outlast._internal.results.checkers.overload import AsPlanned, is_by_time
 
 
 def assert_sound(findings: Sequence[Mapping[str, Any]]) -> None:

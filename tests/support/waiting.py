@@ -8,12 +8,12 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 
 T = TypeVar("T")
 POLL_S = 0.01
 WAIT_S = 20.0
-"""The default timeout on a quiet machine. outlast.timeout_scaling scales it."""
+"""The default timeout on a quiet machine. outlast._internal.base.timeout_scaling scales it."""
 
 
 def until(look: Callable[[], T], what: str, timeout_s: float = WAIT_S, poll_s: float = POLL_S) -> T:

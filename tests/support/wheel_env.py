@@ -8,7 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 
 ROOT = Path(__file__).parents[2]
 

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 import outlast
-from outlast.checkers.judge import MODELS
-from outlast.registry import built_in_plugins
+from outlast._internal.base.registry import built_in_plugins
+from outlast._internal.results.checkers.judge import MODELS
 
 PACKAGE = Path(outlast.__file__).parent
 FRONT_ENDS = ("api", "cli", "web", "pytest_plugin.py")

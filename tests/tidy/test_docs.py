@@ -11,8 +11,8 @@ import pytest
 from claims import CLAIMS, CLOUDNATIVE_CLAIMS
 from usage import check_command
 
-from outlast.experiments.suites.suite import load_suite
-from outlast.systems.registry import system
+from outlast._internal.experiments.suites.suite import load_suite
+from outlast._internal.lab.interfaces.registry import system
 
 ROOT = Path(__file__).parents[2]
 PAGES = tuple(

@@ -13,8 +13,8 @@ from manual import commands
 from ruamel.yaml import YAML
 from usage import check_command
 
-from outlast import pytest_plugin
-from outlast.config import drill_suites
+from outlast._internal.base.config import drill_suites
+from outlast._internal.frontends import pytest_plugin
 
 ROOT = Path(__file__).parents[2]
 CI = sorted((ROOT / "examples/ci").glob("*.yml"))
@@ -49,7 +49,7 @@ def check(line: str) -> None:
         if words[1] == "suite":
             assert words[2] in drill_suites(), line
     elif "pytest" in words and "install" not in words:
-        ours = (ROOT / "src/outlast/pytest_plugin.py").read_text()
+        ours = (ROOT / "src/outlast/_internal/frontends/pytest_plugin.py").read_text()
         for word in words:
             assert not word.startswith(("--ha-", "--run-")) or f'"{word}"' in ours, line
         settings = [word.partition("=")[0] for before, word in pairwise(words) if before == "-o"]
@@ -84,7 +84,8 @@ def test_the_pages_on_pytest_name_every_setting_and_their_commands_parse() -> No
     text = (ROOT / "docs/reference/pytest.md").read_text()
     assert all(f"`{name}`" in text for name in pytest_plugin.INI)
     for option in re.findall(
-        r'addoption\(\s*"(--ha-[a-z-]+)"', (ROOT / "src/outlast/pytest_plugin.py").read_text()
+        r'addoption\(\s*"(--ha-[a-z-]+)"',
+        (ROOT / "src/outlast/_internal/frontends/pytest_plugin.py").read_text(),
     ):
         assert option in text, option
     lines = commands(PAGE)
@@ -94,11 +95,11 @@ def test_the_pages_on_pytest_name_every_setting_and_their_commands_parse() -> No
 
 
 def test_the_pages_python_compiles_and_uses_only_existing_attributes() -> None:
-    import outlast.api
+    import outlast._internal.frontends.api
 
     blocks = re.findall(r"```python[^\n]*\n(.*?)```", PAGE.read_text(), re.S)
     assert len(blocks) >= 2
     for block in blocks:
         compile(block, str(PAGE), "exec")
         for name in re.findall(r"\b(?:cluster|ha_cluster)\.([a-z_]+)", block):
-            assert hasattr(outlast.api.OwnCluster, name), name
+            assert hasattr(outlast._internal.frontends.api.OwnCluster, name), name

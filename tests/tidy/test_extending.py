@@ -12,17 +12,17 @@ from typing import Any, cast
 import pytest
 from released_extensions import released_extension
 
-from outlast.checkers.base import Verdict
-from outlast.checkers.linearizable import models
-from outlast.cli.options import route_option
-from outlast.config import load_cluster, load_drill
-from outlast.config.choices import route_names
-from outlast.experiments.suites.suite import Stage
-from outlast.routes.registry import ROUTES
-from outlast.run.checks import Terms, make_checkers
-from outlast.run.plan import make_plan
-from outlast.systems.base import CAPABILITIES, ClusterView, NodeView, Role
-from outlast.workloads.base import Options, with_defaults
+from outlast._internal.base.config import load_cluster, load_drill
+from outlast._internal.base.config.choices import route_names
+from outlast._internal.drill.run.checks import Terms, make_checkers
+from outlast._internal.drill.run.plan import make_plan
+from outlast._internal.drill.workloads.base import Options, with_defaults
+from outlast._internal.experiments.suites.suite import Stage
+from outlast._internal.frontends.cli.options import route_option
+from outlast._internal.lab.interfaces.base import CAPABILITIES, ClusterView, NodeView, Role
+from outlast._internal.lab.routes.registry import ROUTES
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.checkers.linearizable import models
 
 DOCS = Path(__file__).parents[2] / "docs"
 

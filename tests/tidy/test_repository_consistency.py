@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from outlast.cli.main import COMMANDS
-from outlast.config import drill_names, load_cluster, load_drill, preset_names
-from outlast.faults.registry import faults
-from outlast.run.checks import Terms, make_checkers
-from outlast.run.prepare import plan_drill
+from outlast._internal.base.config import drill_names, load_cluster, load_drill, preset_names
+from outlast._internal.drill.faults.registry import faults
+from outlast._internal.drill.run.checks import Terms, make_checkers
+from outlast._internal.drill.run.prepare import plan_drill
+from outlast._internal.frontends.cli.main import COMMANDS
 
 ROOT = Path(__file__).parents[2]
 DOCS = [*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")]

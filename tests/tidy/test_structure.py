@@ -13,18 +13,18 @@ from typing import Final, TypeAlias
 
 import pytest
 
-from outlast.gc_pause import pause_gc
+from outlast._internal.base.gc_pause import pause_gc
 
 ROOT: Final = Path(__file__).parents[2]
 PACKAGES: Final = ("outlast", "raftlog")
 FUNCTION_LINES_MAX: Final = 70
 PARAMETERS_MAX: Final = 7
 PRIVATE_NAMES_TO_MOVE: Final = {
-    "outlast.plugins.kubernetes.discovery.pod_groups._groups",
-    "outlast.plugins.kubernetes.discovery.pod_groups._lasting_pods",
-    "outlast.plugins.kubernetes.operators.cloudnative._outage_s",
-    "outlast.plugins.kubernetes.pod_removal._RefusedError",
-    "outlast.plugins.postgres.clients.program_files._is_visible",
+    "outlast._internal.places.kubernetes.discovery.pod_groups._groups",
+    "outlast._internal.places.kubernetes.discovery.pod_groups._lasting_pods",
+    "outlast._internal.places.kubernetes.operators.cloudnative._outage_s",
+    "outlast._internal.places.kubernetes.pod_removal._RefusedError",
+    "outlast._internal.postgres.clients.program_files._is_visible",
 }
 """The private names that other modules still import. Do not add to them."""
 
@@ -140,7 +140,9 @@ def test_a_function_takes_few_parameters(modules: list[Module]) -> None:
     counts = {
         f"{module.name}.{node.name}": parameters(node) for module in modules for node in functions(module)
     }
-    del counts["outlast.api.assessing.assess"]  # its keywords are the options of the command
+    del counts[
+        "outlast._internal.frontends.api.assessing.assess"
+    ]  # its keywords are the options of the command
     assert {name: count for name, count in counts.items() if count > PARAMETERS_MAX} == {}
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from outlast.cli.main import run
+from outlast._internal.frontends.cli.main import run
 
 SOUND = "{:process 0, :type :invoke, :f :write, :value 1}\n{:process 0, :type :ok, :f :write, :value 1}\n"
 STALE = SOUND + "{:process 1, :type :invoke, :f :read}\n{:process 1, :type :ok, :f :read, :value 2}\n"

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from outlast import sdk
+from outlast._internal.lab.interfaces.base import CAPABILITIES
 from outlast.contract import CheckContract, sketch_history
 from outlast.plugins.postgres import sdk as pg
-from outlast.systems.base import CAPABILITIES
 
 ROOT = Path(__file__).parents[2]
 SOURCES = [path.read_text() for path in sorted((ROOT / "examples/plugin").rglob("*.py"))]
@@ -34,7 +34,7 @@ def test_every_name_for_postgresql_managers_can_be_imported() -> None:
 
 
 def test_the_traits_of_a_manager_load_no_database_driver() -> None:
-    code = "import sys, outlast.plugins.repmgr.traits; assert 'psycopg' not in sys.modules"
+    code = "import sys, outlast._internal.systems.repmgr.traits; assert 'psycopg' not in sys.modules"
     subprocess.run([sys.executable, "-c", code], check=True)
 
 
@@ -44,10 +44,12 @@ def test_an_unknown_name_is_an_import_error() -> None:
 
 
 def test_importing_plugin_loads_only_the_registry() -> None:
-    code = "import sys, outlast.registry; old = {*sys.modules}; from outlast.sdk import Plugin\n"
+    code = (
+        "import sys, outlast._internal.base.registry; old = {*sys.modules}; from outlast.sdk import Plugin\n"
+    )
     code += "print(*sorted({*sys.modules} - old))"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert done.stdout.strip() == "outlast._stubs outlast.sdk"
+    assert done.stdout.strip() == "outlast._internal.base.stubs outlast.sdk"
 
 
 def test_the_example_imports_only_the_sdk_and_the_kit() -> None:

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from outlast import timeout_scaling
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import ClusterError
-from outlast.systems.wait import wait_for
+from outlast._internal.base import timeout_scaling
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.interfaces.wait import wait_for
 
 
 @pytest.fixture(autouse=True)

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import Any, Literal
 from xml.etree import ElementTree
 
-from outlast.cli.tools.catalogue import leading_comment
-from outlast.config.loader import DRILLS
+from outlast._internal.base.config.loader import DRILLS
+from outlast._internal.frontends.cli.tools.catalogue import leading_comment
 
 Status = Literal["passed", "failed", "invalid", "skipped"]
 Outcome = tuple[Status, str]

@@ -10,11 +10,11 @@ from itertools import groupby
 from pathlib import Path
 from typing import Literal
 
-from outlast.cli.tools.catalogue import ALERTS_DRILL
-from outlast.config import load_cluster, load_drill, split_overrides
-from outlast.config.loader import drill_names, drill_suites
-from outlast.experiments.suites.definition import Suite, load_suite, suite_names
-from outlast.registry import default_system
+from outlast._internal.base.config import load_cluster, load_drill, split_overrides
+from outlast._internal.base.config.loader import drill_names, drill_suites
+from outlast._internal.base.registry import default_system
+from outlast._internal.experiments.suites.definition import Suite, load_suite, suite_names
+from outlast._internal.frontends.cli.tools.catalogue import ALERTS_DRILL
 
 ROOT = Path(__file__).parents[2]
 OUTLAST = str(Path(sys.executable).with_name("outlast"))

@@ -23,7 +23,7 @@ from tools.release_check import judge, plan
 from tools.release_check.plan import ROOT, Item
 
 import outlast
-from outlast.experiments.suites._applicability import NOTHING_TO_RUN
+from outlast._internal.experiments.suites.applicability import NOTHING_TO_RUN
 
 HELP = """Run every shipped drill and suite, an assessment of each manager, and the manual, in real labs.
 Run it again to resume: it keeps each pass and failure until src/ changes. An item that is invalid beside other labs

@@ -11,16 +11,16 @@ import numpy as np
 import pytest
 from pydantic import JsonValue
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.definition import CHECKS, Terms
-from outlast.clock import deadline_ns
-from outlast.config.loader import stored_drill
-from outlast.errors import ConfigError
-from outlast.history.history import FinalRead, History
-from outlast.history.sketch import sketch
-from outlast.run.checks import make_checkers
-from outlast.timeout_scaling import scaled
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.run.checks import make_checkers
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.definition import CHECKS, Terms
+from outlast._internal.results.history.history import FinalRead, History
+from outlast._internal.results.history.sketch import sketch
 
 _TIMEOUT_S: Final = 30.0
 _MODEL_OUTAGE_S: Final = 30.0
@@ -30,7 +30,7 @@ def sketch_history(text: str, final: Mapping[str, Sequence[int]] | None = None) 
     """Build a test history from a short text. Each invocation or completion is 1 s after the previous event.
 
     Args:
-        text: One line for each event or operation, such as ``0 does append 7``: see ``history/sketch.py``.
+        text: One line for each event or operation, such as ``0 does append 7``: see ``results/history/sketch.py``.
         final: The values that were found in the database at the end of the run, keyed by the workload that wrote
             them, such as ``append``. None means that the database was not read at the end.
     """

@@ -11,16 +11,16 @@ from typing import ClassVar, Final
 
 import pytest
 
-from outlast.clusters.capability_stub import unstarted
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, StalledError
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, with_defaults
+from outlast._internal.drill.faults.registry import fault as find_fault
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.lab.clusters.capability_stub import unstarted
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
 from outlast.contract.labs import LabContract
-from outlast.errors import ConfigError, StalledError
-from outlast.faults import journal
-from outlast.faults.base import Effect, Fault, Injection, with_defaults
-from outlast.faults.registry import fault as find_fault
-from outlast.faults.targets import resolve
-from outlast.history.documents import JSON
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for, wait_until_ready
 
 _SEED: Final = 7
 

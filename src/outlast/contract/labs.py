@@ -10,10 +10,10 @@ from typing import ClassVar, Final
 
 import pytest
 
-from outlast.clusters import lifecycle, lookup
-from outlast.clusters.removal import take_down
-from outlast.config import ClusterSpec, load_cluster
-from outlast.systems.base import Cluster
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.clusters.removal import take_down
+from outlast._internal.lab.interfaces.base import Cluster
 
 ODD_FOLDER: Final = 'st ate\'s %d é "q" ' + "x" * 100
 """A valid but awkward name for a state directory.

@@ -14,21 +14,21 @@ from typing import ClassVar, Final
 
 import pytest
 
-from outlast.clusters.capability_stub import unstarted
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import with_defaults
+from outlast._internal.drill.faults.host.host_state import bring_back
+from outlast._internal.drill.faults.process.stop_all import StopAll
+from outlast._internal.lab.clusters.capability_stub import unstarted
+from outlast._internal.lab.hosts.residue import take_census
+from outlast._internal.lab.interfaces.base import CAPABILITIES, Cluster
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
 from outlast.contract.labs import LabContract
-from outlast.faults import journal
-from outlast.faults.base import with_defaults
-from outlast.faults.host.host_state import bring_back
-from outlast.faults.process.stop_all import StopAll
-from outlast.hosts.residue import take_census
-from outlast.systems.base import CAPABILITIES, Cluster
-from outlast.systems.wait import wait_for, wait_until_ready
-from outlast.timeout_scaling import scaled
 
 _PRINT_PRIMARY: Final = """
 import asyncio, sys
-from outlast.clusters.lookup import attach
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.lab.clusters.lookup import attach
+from outlast._internal.lab.interfaces.wait import wait_until_ready
 
 async def main(cluster):
     await wait_until_ready(cluster, float(sys.argv[2]))

@@ -10,15 +10,15 @@ from typing import ClassVar
 import pytest
 from pydantic import JsonValue
 
-from outlast.checkers.base import Verdict
-from outlast.config.loader import stored_drill
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.run.drill import run_drill
+from outlast._internal.drill.run.prepare import PlannedDrill, plan_drill, prepare_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.op import Outcome
 from outlast.contract.labs import LabContract
-from outlast.errors import ConfigError
-from outlast.history.op import Outcome
-from outlast.run.drill import run_drill
-from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
-from outlast.run.request import RunRequest
-from outlast.systems.base import Cluster
 
 
 class WorkloadContract(LabContract):

@@ -14,13 +14,13 @@ import pytest
 from daemon import need_daemon
 from labs import ODD_FOLDER, SharedLab, lab_up
 
-from outlast.clusters import lookup
-from outlast.config import ClientsSpec, ClusterSpec, WorkloadSpec, load_cluster
-from outlast.hosts import runtimes
-from outlast.hosts.base import Ability
-from outlast.hosts.state import new_run_folder
-from outlast.run.load import Load
-from outlast.systems.base import Cluster
+from outlast._internal.base.config import ClientsSpec, ClusterSpec, WorkloadSpec, load_cluster
+from outlast._internal.drill.run.load import Load
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts import runtimes
+from outlast._internal.lab.hosts.base import Ability
+from outlast._internal.lab.hosts.state import new_run_folder
+from outlast._internal.lab.interfaces.base import Cluster
 
 LIGHT = WorkloadSpec(name="append", clients=ClientsSpec(follow=3), rate_per_s=60.0)
 

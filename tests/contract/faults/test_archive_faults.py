@@ -11,14 +11,14 @@ import pytest
 from labs import lab_up
 from skips import needs
 
-from outlast.clusters import lookup
-from outlast.config import load_cluster
-from outlast.errors import ConfigError, HostError
-from outlast.faults import journal
-from outlast.faults.base import with_defaults
-from outlast.faults.registry import fault
-from outlast.systems.base import Cluster, HasServers
-from outlast.systems.wait import wait_for
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import with_defaults
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.lab.interfaces.wait import wait_for
 
 pytestmark = [
     pytest.mark.lab,

@@ -13,17 +13,17 @@ from typing import Any
 import pytest
 from skips import cannot, require
 
+from outlast._internal.drill.faults.base import Fault, Mechanism
+from outlast._internal.drill.faults.host.host_state import bring_back
+from outlast._internal.drill.faults.registry import faults
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.lab.hosts import disks
+from outlast._internal.lab.hosts.agent import clocks
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.hosts.runtimes import DOCKER, NETNS, RUNTIMES
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_until_ready
 from outlast.contract import FaultContract
-from outlast.faults.base import Fault, Mechanism
-from outlast.faults.host.host_state import bring_back
-from outlast.faults.registry import faults
-from outlast.faults.targets import resolve
-from outlast.hosts import disks
-from outlast.hosts.agent import clocks
-from outlast.hosts.base import Program
-from outlast.hosts.runtimes import DOCKER, NETNS, RUNTIMES
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_until_ready
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(240)]
 

@@ -13,17 +13,17 @@ import pytest
 from labs import lab_up
 from waiting import until_async
 
-from outlast.clusters import lookup
-from outlast.config import load_cluster
-from outlast.faults import journal
-from outlast.faults.base import Injection, with_defaults
-from outlast.faults.process.process_signal import find
-from outlast.faults.registry import fault
-from outlast.faults.target_validation import check_injection
-from outlast.faults.targets import resolve
-from outlast.history.documents import JSON
-from outlast.systems.base import Cluster, HasServers
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import Injection, with_defaults
+from outlast._internal.drill.faults.process.process_signal import find
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.faults.target_validation import check_injection
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.lab.interfaces.wait import wait_until_ready
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 

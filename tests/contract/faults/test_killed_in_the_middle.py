@@ -11,13 +11,13 @@ import pytest
 from skips import cannot
 from waiting import for_s, until
 
-from outlast.clusters import lookup
-from outlast.faults import journal
-from outlast.faults.base import with_defaults
-from outlast.faults.registry import fault, faults
-from outlast.faults.targets import resolve
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import with_defaults
+from outlast._internal.drill.faults.registry import fault, faults
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_until_ready
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(300)]
 

@@ -9,15 +9,15 @@ from pathlib import Path
 import pytest
 from skips import require
 
-from outlast.clusters import lifecycle
-from outlast.clusters.removal import take_down
-from outlast.config import load_cluster
-from outlast.faults import journal
-from outlast.faults.registry import fault
-from outlast.faults.targets import resolve
-from outlast.hosts import disks
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.base.config import load_cluster
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.clusters.removal import take_down
+from outlast._internal.lab.hosts import disks
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_until_ready
 
 pytestmark = pytest.mark.lab
 

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 from released_extensions import released_extension
 
+from outlast._internal.drill.faults.base import Effect, Fault, Injection
+from outlast._internal.drill.faults.registry import FAULTS
+from outlast._internal.lab.interfaces.base import Cluster
 from outlast.contract import FaultContract
-from outlast.faults.base import Effect, Fault, Injection
-from outlast.faults.registry import FAULTS
-from outlast.systems.base import Cluster
 
 pytestmark = pytest.mark.lab
 

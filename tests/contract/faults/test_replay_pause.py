@@ -8,14 +8,14 @@ from dataclasses import replace
 
 import pytest
 
-from outlast.faults import journal
-from outlast.faults.base import pids_of
-from outlast.faults.registry import fault
-from outlast.faults.targets import resolve
-from outlast.history.history import Ending
-from outlast.plugins.postgres.faults.sql_fault import one_row, rows
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for, wait_until_ready
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import pids_of
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
+from outlast._internal.postgres.faults.sql_fault import one_row, rows
+from outlast._internal.results.history.history import Ending
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(120)]
 

@@ -5,10 +5,10 @@ import signal
 
 import pytest
 
-from outlast.faults import journal
-from outlast.faults.registry import fault
-from outlast.faults.targets import resolve
-from outlast.systems.wait import wait_for, wait_until_ready
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(180)]
 

@@ -20,17 +20,17 @@ from kubernetes.documented_role import NAMESPACE, documented_user
 from program import Done, command, outlast
 
 from kubernetes import programs
-from outlast.clusters.lookup import LOOK, attach, lab_folder, write_spec
-from outlast.config import load_drill
-from outlast.config.serialise import to_document
-from outlast.errors import ConfigError, UnavailableError
-from outlast.hosts.attached.lab import AttachedLab
-from outlast.plugins.attached.attachment import read_file
-from outlast.plugins.attached.spec import ATTACHED_NAME
-from outlast.plugins.kubernetes import rbac
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError
-from outlast.plugins.kubernetes.spec import KubernetesSection, Operator
-from outlast.run.prepare import plan_drill, prepare_drill
+from outlast._internal.base.config import load_drill
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.drill.run.prepare import plan_drill, prepare_drill
+from outlast._internal.lab.clusters.lookup import LOOK, attach, lab_folder, write_spec
+from outlast._internal.lab.hosts.attached.lab import AttachedLab
+from outlast._internal.places.attached.attachment import read_file
+from outlast._internal.places.attached.spec import ATTACHED_NAME
+from outlast._internal.places.kubernetes import rbac
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError
+from outlast._internal.places.kubernetes.spec import KubernetesSection, Operator
 
 PODS = ["orders-0", "orders-1"]
 NOT_KUBERNETES = re.compile(r"Traceback|sudo|systemctl|\bvia\b|\bssh\b|PGPASSFILE", re.I)

@@ -12,14 +12,14 @@ from kubernetes.api import CONTEXT, Api
 from kubernetes.operator_objects import CRUNCHY, PASSWORD, Objects, variables
 from program import outlast_in_process
 
-from outlast.errors import OutlastError
-from outlast.plugins.attached.attachment import read_file, write_file
-from outlast.plugins.attached.file_update import StatedOptions, update_file
-from outlast.plugins.attached.platforms import PlatformRequest
-from outlast.plugins.kubernetes.discovery.cluster_file import locate
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.secret_passfile import variable_passfile
-from outlast.plugins.kubernetes.spec import KubernetesSpec
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.places.attached.attachment import read_file, write_file
+from outlast._internal.places.attached.file_update import StatedOptions, update_file
+from outlast._internal.places.attached.platforms import PlatformRequest
+from outlast._internal.places.kubernetes.discovery.cluster_file import locate
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.secret_passfile import variable_passfile
+from outlast._internal.places.kubernetes.spec import KubernetesSpec
 
 
 async def find(

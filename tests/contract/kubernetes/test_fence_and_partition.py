@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from kubernetes.api import CONTEXT
 
-from outlast.plugins.kubernetes._fence import FENCE, fence_policy, other_policies
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.policy_probe import applied, policy_document
+from outlast._internal.places.kubernetes.fence import FENCE, fence_policy, other_policies
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.policy_probe import applied, policy_document
 
 
 async def test_the_fence_admits_nothing_for_a_partitioned_pod_until_it_is_healed(objects, namespace):

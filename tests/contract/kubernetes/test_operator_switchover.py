@@ -15,14 +15,14 @@ import pytest
 from kubernetes.api import CONTEXT, wait
 from kubernetes.operator_objects import CRUNCHY, Objects
 
-from outlast.errors import OutlastError
-from outlast.plugins.attached.identity import ServerIdentity
-from outlast.plugins.attached.platforms import PlatformRequest
-from outlast.plugins.kubernetes.discovery.cluster_file import locate
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.operators.by_resource import ResourceManager
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.switchover import BY_RESOURCE
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.places.attached.identity import ServerIdentity
+from outlast._internal.places.attached.platforms import PlatformRequest
+from outlast._internal.places.kubernetes.discovery.cluster_file import locate
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.operators.by_resource import ResourceManager
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.switchover import BY_RESOURCE
 
 TRIGGER = f"{CRUNCHY}/trigger-switchover"
 LEADER, STANDBY = "orders-a-bcdf-0", "orders-a-ghjk-0"

@@ -15,18 +15,18 @@ from typing import Any
 import pytest
 from kubernetes.api import CONTEXT, Api, resource, wait
 
-from outlast.errors import HostError, UnavailableError
-from outlast.plugins.kubernetes import cordon
-from outlast.plugins.kubernetes._neighbors import check_neighbors
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.pod_removal import BudgetError, Victim, delete, evict
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.places.kubernetes import cordon
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError
+from outlast._internal.places.kubernetes.neighbors import check_neighbors
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.pod_removal import BudgetError, Victim, delete, evict
 
 NODE_RULES = [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list", "patch"]}]
 CORDON_AND_DIE = """
 import asyncio, os, signal, sys
-from outlast.plugins.kubernetes import cordon
-from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes import cordon
+from outlast._internal.places.kubernetes.kubectl import Kubectl
 
 asyncio.run(cordon.cordon(Kubectl(*sys.argv[1:]), sys.argv[2], "dead"))
 print("cordoned", flush=True)

@@ -10,15 +10,15 @@ import pytest
 from kubernetes.api import Api, resource
 from waiting import until_async
 
-from outlast.errors import UnavailableError
-from outlast.plugins.attached.spec import AttachedNode
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.pod_watch import PodWatch
-from outlast.plugins.kubernetes.pod_witness import renamed_pods
-from outlast.plugins.kubernetes.relay_manifest import RelayPlan, relay_manifest
-from outlast.plugins.kubernetes.secret_passfile import SecretPassfile
-from outlast.plugins.kubernetes.spec import KubernetesSection, KubernetesSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.places.attached.spec import AttachedNode
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.pod_watch import PodWatch
+from outlast._internal.places.kubernetes.pod_witness import renamed_pods
+from outlast._internal.places.kubernetes.relay_manifest import RelayPlan, relay_manifest
+from outlast._internal.places.kubernetes.secret_passfile import SecretPassfile
+from outlast._internal.places.kubernetes.spec import KubernetesSection, KubernetesSpec
 
 
 def database_pod(name: str) -> dict[str, Any]:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from kubernetes.api import CONTEXT, resource
 
-from outlast.plugins.kubernetes._assess.volumes import provisioning_classes, settle_reclaim_policies
-from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast._internal.assess.kubernetes.volumes import provisioning_classes, settle_reclaim_policies
+from outlast._internal.places.kubernetes.kubectl import Kubectl
 
 VOLUMES = "/api/v1/persistentvolumes"
 CLASSES = "/apis/storage.k8s.io/v1/storageclasses"

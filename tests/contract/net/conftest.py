@@ -12,14 +12,14 @@ from functools import partial
 import pytest
 from daemon import need_daemon
 
-from outlast.config import ClusterSpec
-from outlast.faults.base import Effect, Fault, Injection, with_defaults
-from outlast.history.documents import JSON
-from outlast.hosts import runtimes
-from outlast.hosts.base import Lab
-from outlast.hosts.residue import find_residue, take_census
-from outlast.hosts.runtimes import LabPlan
-from outlast.hosts.state import labs_folder
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.documents import JSON
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, with_defaults
+from outlast._internal.lab.hosts import runtimes
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.hosts.residue import find_residue, take_census
+from outlast._internal.lab.hosts.runtimes import LabPlan
+from outlast._internal.lab.hosts.state import labs_folder
 
 CLIENT = "client-1"
 

@@ -13,17 +13,17 @@ from pathlib import Path
 import pytest
 from waiting import until_async
 
-from outlast.errors import ConfigError, HostError
-from outlast.faults.network.net_blackhole import NetBlackhole
-from outlast.faults.network.net_corrupt import NetCorrupt
-from outlast.faults.network.net_delay import NetDelay
-from outlast.faults.network.net_duplicate import NetDuplicate
-from outlast.faults.network.net_jitter import NetJitter
-from outlast.faults.network.net_loss import NetLoss
-from outlast.faults.network.net_rate import NetRate
-from outlast.faults.network.net_slow_close import NetSlowClose
-from outlast.hosts.residue import take_census
-from outlast.net.base import NETEM_DELAY_MS_MAX, Conditions, KernelPart, Rule
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.drill.faults.network.net_blackhole import NetBlackhole
+from outlast._internal.drill.faults.network.net_corrupt import NetCorrupt
+from outlast._internal.drill.faults.network.net_delay import NetDelay
+from outlast._internal.drill.faults.network.net_duplicate import NetDuplicate
+from outlast._internal.drill.faults.network.net_jitter import NetJitter
+from outlast._internal.drill.faults.network.net_loss import NetLoss
+from outlast._internal.drill.faults.network.net_rate import NetRate
+from outlast._internal.drill.faults.network.net_slow_close import NetSlowClose
+from outlast._internal.lab.hosts.residue import take_census
+from outlast._internal.lab.net.base import NETEM_DELAY_MS_MAX, Conditions, KernelPart, Rule
 
 pytestmark = [pytest.mark.lab, pytest.mark.alone]
 

@@ -8,9 +8,9 @@ from contextlib import AbstractAsyncContextManager
 
 import pytest
 
-from outlast.errors import HostError
-from outlast.net.base import CUT, Conditions, Link, Net, Packets, Rule
-from outlast.testing.fake_net import FakeNet
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.net.base import CUT, Conditions, Link, Net, Packets, Rule
+from outlast._internal.testing.fake_net import FakeNet
 
 ONE, TWO, DCS, CLIENT = "pg-node-1", "pg-node-2", "etcd-node-1", "client-1"
 NetMaker = Callable[[pytest.FixtureRequest], AbstractAsyncContextManager[Net]]

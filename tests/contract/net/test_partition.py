@@ -7,8 +7,8 @@ from itertools import permutations
 
 import pytest
 
-from outlast.faults.network.net_partition import NetPartition
-from outlast.hosts.netns.lab import NetnsLab
+from outlast._internal.drill.faults.network.net_partition import NetPartition
+from outlast._internal.lab.hosts.netns.lab import NetnsLab
 
 pytestmark = pytest.mark.lab
 

@@ -8,9 +8,9 @@ import sys
 import pytest
 from waiting import until_async
 
-from outlast.errors import HostError
-from outlast.faults.network.net_reset import NetReset
-from outlast.hosts.base import Program
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults.network.net_reset import NetReset
+from outlast._internal.lab.hosts.base import Program
 
 pytestmark = pytest.mark.lab
 

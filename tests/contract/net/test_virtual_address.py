@@ -7,8 +7,8 @@ import sys
 import pytest
 from waiting import until_async
 
-from outlast.hosts.base import Program
-from outlast.net.base import CUT, Conditions, Rule
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.net.base import CUT, Conditions, Rule
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -18,14 +18,14 @@ DELAY_MS = 200
 
 HOLD = """
 import sys
-from outlast.plugins.pgpool.virtual_address import announce, hold
+from outlast._internal.systems.pgpool.virtual_address import announce, hold
 hold(sys.argv[1], held=sys.argv[2] == 'take')
 if sys.argv[2] == 'take':
     announce(sys.argv[1])
 """
 PING = """
 import sys
-from outlast.plugins.pgpool.virtual_address import ping
+from outlast._internal.systems.pgpool.virtual_address import ping
 try:
     print(ping(sys.argv[1]).split('/')[4])
 except TimeoutError:

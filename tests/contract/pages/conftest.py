@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from skips import cannot, require
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 
 CHROMIUM = "/usr/bin/chromium"
 ARGUMENTS = [

@@ -10,8 +10,8 @@ from typing import Any
 from assessments import LOSS, SYNC, SYNC_DIFF, TWO_WRITERS, failing_assessment
 from pages import serious
 
-from outlast.history.assessment import ConfigChange, TimelineEvent
-from outlast.report.assessment import html
+from outlast._internal.assess.report import html
+from outlast._internal.results.history.assessment import ConfigChange, TimelineEvent
 
 MARKUP = "</pre><img src=x>"
 

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 from pages import serious
 
-from outlast.history.campaigns import CampaignPlan, CampaignRun, CampaignStore
-from outlast.report.campaign_report import campaign_report
-from outlast.report.html import write_campaign_page
+from outlast._internal.results.history.campaigns import CampaignPlan, CampaignRun, CampaignStore
+from outlast._internal.results.report.campaign_report import campaign_report
+from outlast._internal.results.report.html import write_campaign_page
 
 HOSTILE = "<img src=x onerror=window.bad=1>"
 

@@ -18,15 +18,15 @@ from program import outlast
 from skips import cannot, needs
 from waiting import until
 
-from outlast.config import load_cluster
-from outlast.config.cluster import ClusterSpec
-from outlast.history.live import read_live
-from outlast.plugins.monitoring import dashboard_service
-from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
-from outlast.plugins.monitoring.page.config import PageConfig
-from outlast.plugins.monitoring.page.server import PageServer
-from outlast.plugins.monitoring.services import with_monitoring
-from outlast.systems.programs import missing
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.interfaces.programs import missing
+from outlast._internal.monitoring import dashboard_service
+from outlast._internal.monitoring.grafana.catalogue import DASHBOARDS
+from outlast._internal.monitoring.page.config import PageConfig
+from outlast._internal.monitoring.page.server import PageServer
+from outlast._internal.monitoring.services import with_monitoring
+from outlast._internal.results.history.live import read_live
 
 OpenPage = Callable[..., Any]
 PHONE_PX = 390

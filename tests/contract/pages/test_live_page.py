@@ -17,9 +17,9 @@ from program import outlast
 from served import Served, serving
 from waiting import for_s, until
 
-from outlast.clock import now_ns
-from outlast.history.live import FILE, POINTER, Live
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.results.history.live import FILE, POINTER, Live
 
 pytestmark = pytest.mark.lab
 

@@ -12,12 +12,12 @@ import pytest
 from pages import serious
 from served import Served, serving
 
-from outlast.clock import now_ns, wall_ms
-from outlast.history import live_samples
-from outlast.history.live import FILE, Live, LiveFault
-from outlast.history.live_samples import SampleWriter
-from outlast.web.lab_snapshot import LabSnapshot, NodeSnapshot
-from outlast.web.recorded import recorded
+from outlast._internal.base.clock import now_ns, wall_ms
+from outlast._internal.frontends.web.lab_snapshot import LabSnapshot, NodeSnapshot
+from outlast._internal.frontends.web.recorded import recorded
+from outlast._internal.results.history import live_samples
+from outlast._internal.results.history.live import FILE, Live, LiveFault
+from outlast._internal.results.history.live_samples import SampleWriter
 
 OpenPage = Callable[..., Any]
 PHONE_PX = 390

@@ -13,7 +13,7 @@ from pages import serious
 from program import outlast
 from served import serving
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 
 pytestmark = [pytest.mark.slow, pytest.mark.lab, pytest.mark.timeout(900)]
 

@@ -11,11 +11,11 @@ import pytest
 from histories import s
 from pages import CHECKERS, partition_history, stored_run
 
-from outlast.checkers.base import Finding, Verdict, run_checker
-from outlast.checkers.causes.cause import Cause, QuotedLine, SettingChange
-from outlast.history.history import Said
-from outlast.history.store import load_run
-from outlast.report.html import write_page
+from outlast._internal.results.checkers.base import Finding, Verdict, run_checker
+from outlast._internal.results.checkers.causes.cause import Cause, QuotedLine, SettingChange
+from outlast._internal.results.history.history import Said
+from outlast._internal.results.history.store import load_run
+from outlast._internal.results.report.html import write_page
 
 OpenPage = Callable[..., Any]
 

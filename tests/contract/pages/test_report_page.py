@@ -15,14 +15,14 @@ import pytest
 from histories import Row
 from pages import FAULT_S, HEALED_S, LOST_UNTIL_S, partition_history, serious, single_column, stored_run
 
-from outlast.checkers.judge import judge
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.history.op import Outcome
-from outlast.history.store import load_run
-from outlast.report.html import write_matrix_page, write_page
-from outlast.report.matrix_report import MatrixReport
-from outlast.report.run_report import run_report
+from outlast._internal.base.documents import JSON
+from outlast._internal.results.checkers.judge import judge
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.store import load_run
+from outlast._internal.results.report.html import write_matrix_page, write_page
+from outlast._internal.results.report.matrix_report import MatrixReport
+from outlast._internal.results.report.run_report import run_report
 
 HOSTILE = "<img src=x onerror=window.bad=1></script><script>window.bad=1</script>\"'onmouseover=window.bad=1"
 

@@ -9,11 +9,11 @@ from typing import Any
 
 from reports import run_of
 
-from outlast.checkers.base import Evidence, Verdict
-from outlast.plugins.postgres.workloads.drivers.checker import Reconnect, Score
-from outlast.plugins.postgres.workloads.drivers.scorecard_page import write_scorecard_page
-from outlast.report.findings import CheckResult
-from outlast.report.suite_report import SuiteReport
+from outlast._internal.postgres.workloads.drivers.checker import Reconnect, Score
+from outlast._internal.postgres.workloads.drivers.scorecard_page import write_scorecard_page
+from outlast._internal.results.checkers.base import Evidence, Verdict
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.suite_report import SuiteReport
 
 
 def test_a_cell_shows_the_downtime_that_the_driver_added(

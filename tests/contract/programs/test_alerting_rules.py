@@ -11,13 +11,13 @@ from pathlib import Path
 import pytest
 from skips import needs
 
-from outlast.config import load_cluster
-from outlast.plugins.monitoring import alertmanager, prometheus
-from outlast.plugins.monitoring.jobs import jobs, receiver
-from outlast.plugins.monitoring.services import with_monitoring
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.monitoring import alertmanager, prometheus
+from outlast._internal.monitoring.jobs import jobs, receiver
+from outlast._internal.monitoring.services import with_monitoring
 
-RULES = Path(str(files("outlast.plugins.monitoring") / "rules"))
+RULES = Path(str(files("outlast._internal.monitoring") / "rules"))
 needs_promtool = needs("promtool")
 needs_amtool = needs("amtool")
 

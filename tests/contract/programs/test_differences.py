@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 from skips import needs
 
-from outlast.config import load_cluster, preset_names
-from outlast.history.differences import SettingDifference
-from outlast.plugins.postgres.backups.backup import with_archive
-from outlast.plugins.postgres.servers.defaults import PGBACKREST
-from outlast.routes.registry import with_route
-from outlast.run.differences import all_differences, rendered_cluster
-from outlast.systems.programs import program
+from outlast._internal.base.config import load_cluster, preset_names
+from outlast._internal.drill.run.differences import all_differences, rendered_cluster
+from outlast._internal.lab.interfaces.programs import program
+from outlast._internal.lab.routes.registry import with_route
+from outlast._internal.postgres.backups.backup import with_archive
+from outlast._internal.postgres.servers.defaults import PGBACKREST
+from outlast._internal.results.history.differences import SettingDifference
 
 pytestmark = needs("repmgr", "pgbackrest", "haproxy")
 

@@ -12,10 +12,10 @@ from plain_servers import plain_servers
 from program import ORDINARY
 from skips import needs
 
-from outlast.plugins._deployment._rules.encodings import fatal_flaws
-from outlast.plugins._stack.programs import locate
-from outlast.plugins.postgres.builds.install import find
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.places.as_written.software.programs import locate
+from outlast._internal.postgres.builds.install import find
+from outlast._internal.review.rules.deployment.encodings import fatal_flaws
 
 BOM = b"\xef\xbb\xbf"
 

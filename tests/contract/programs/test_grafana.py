@@ -18,10 +18,10 @@ import pytest
 from program import outlast, outlast_in_process
 from skips import needs
 
-from outlast.config import load_cluster
-from outlast.plugins.monitoring.grafana import program as grafana
-from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.monitoring.grafana import program as grafana
+from outlast._internal.monitoring.grafana.catalogue import DASHBOARDS
 
 SERVICES = "--set=services=[{name: prometheus, kind: prometheus}, {name: grafana, kind: grafana}]"
 UP = ("up", "etcd", "--name=lab", "--set=ports={}", SERVICES)

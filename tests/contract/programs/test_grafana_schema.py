@@ -17,10 +17,10 @@ import pytest
 from program import outlast
 from skips import require
 
-from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
-from outlast.plugins.monitoring.grafana.export import dashboard_json
-from outlast.plugins.monitoring.grafana.model import Dashboard
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.monitoring.grafana.catalogue import DASHBOARDS
+from outlast._internal.monitoring.grafana.export import dashboard_json
+from outlast._internal.monitoring.grafana.model import Dashboard
 
 SUPPORT = Path(__file__).parents[2] / "support/grafana_schema"
 INSTALLED = Path("/usr/local/lib/outlast-tests/grafana-schema")

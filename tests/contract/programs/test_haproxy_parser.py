@@ -6,11 +6,11 @@ import subprocess
 import pytest
 from skips import needs
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.haproxy.conditions import HaproxyEnvironment
-from outlast.plugins._deployment.formats.haproxy.parser import parse
-from outlast.plugins._deployment.releases import version_number
-from outlast.plugins._stack.programs import locate
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.haproxy.conditions import HaproxyEnvironment
+from outlast._internal.deployment.formats.haproxy.parser import parse
+from outlast._internal.deployment.releases import version_number
+from outlast._internal.places.as_written.software.programs import locate
 
 pytestmark = needs("haproxy")
 VARIABLES = {"SITE": "a", "OPTIONS": "check  inter 1s"}

@@ -5,10 +5,10 @@ import subprocess
 import pytest
 from skips import needs
 
-from outlast.plugins._deployment.hosts import StackHost
-from outlast.plugins._stack.programs import locate
-from outlast.plugins._stack.steps.file_edits import FileEdit, edit_command, script_steps
-from outlast.plugins._stack.steps.shell import WORK_DIRECTORY
+from outlast._internal.deployment.hosts import StackHost
+from outlast._internal.places.as_written.software.programs import locate
+from outlast._internal.places.as_written.steps.file_edits import FileEdit, edit_command, script_steps
+from outlast._internal.places.as_written.steps.shell import WORK_DIRECTORY
 
 WITH_A_WARNING = """\
 vrrp_instance a {

@@ -5,10 +5,10 @@ import subprocess
 import pytest
 from skips import needs
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.keepalived import parse_keepalived
-from outlast.plugins._deployment.model.keepalived import KeepalivedConfig
-from outlast.plugins._stack.programs import locate
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.keepalived import parse_keepalived
+from outlast._internal.deployment.model.keepalived import KeepalivedConfig
+from outlast._internal.places.as_written.software.programs import locate
 
 SCRIPT = 'vrrp_script up {\n  script "/bin/true"\n}\n'
 INSTANCE = """\

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 from skips import needs
 
-from outlast.config import load_cluster
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.backups.backup import config, with_archive, write_config
-from outlast.plugins.repmgr import settings as repmgr
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.postgres.backups.backup import config, with_archive, write_config
+from outlast._internal.systems.repmgr import settings as repmgr
 
 pytestmark = needs("repmgr", "pgbackrest")
 

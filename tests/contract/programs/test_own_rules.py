@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 from skips import needs
 
-from outlast.errors import ConfigError
-from outlast.plugins.monitoring.rule_file import read_rule_file
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.monitoring.rule_file import read_rule_file
 
 
 @needs("promtool")
@@ -33,7 +33,7 @@ def test_a_group_keeps_its_settings(
     offset: str, drilled: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # The promtool of Debian 12 does not know a group's labels or query_offset.
-    monkeypatch.setattr("outlast.plugins.monitoring.rule_file.missing", lambda _name: "not installed")
+    monkeypatch.setattr("outlast._internal.monitoring.rule_file.missing", lambda _name: "not installed")
     settings = {"labels": {"team": "db"}, "limit": 2, "query_offset": offset}
     path = tmp_path / "rules.yml"
     path.write_text(

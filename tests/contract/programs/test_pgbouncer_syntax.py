@@ -8,12 +8,12 @@ import pytest
 from program import ORDINARY
 from skips import needs
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.pgbouncer import parse_pgbouncer
-from outlast.plugins._deployment.model.pgbouncer import PgbouncerConfig
-from outlast.plugins._deployment.model.pgbouncer_values import TYPED_SETTINGS, expected_instead
-from outlast.plugins._stack.programs import locate
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.deployment.formats.pgbouncer import parse_pgbouncer
+from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig
+from outlast._internal.deployment.model.pgbouncer_values import TYPED_SETTINGS, expected_instead
+from outlast._internal.places.as_written.software.programs import locate
 
 NEWER_THAN_DEBIAN_12 = {"cancel_wait_timeout", "max_prepared_statements"}
 INCLUDED = {

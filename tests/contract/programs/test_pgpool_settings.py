@@ -5,14 +5,16 @@ from __future__ import annotations
 import pytest
 from skips import require
 
-from outlast.config import load_cluster
-from outlast.plugins.pgpool.system import TOOLS, PgpoolSystem
-from outlast.systems.programs import missing
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.interfaces.programs import missing
+from outlast._internal.systems.pgpool.system import TOOLS, PgpoolSystem
 
 
 @pytest.fixture(autouse=True)
 def _tools(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("outlast.plugins.pgpool.pcp.program", lambda name, _image: f"/usr/sbin/{name}")
+    monkeypatch.setattr(
+        "outlast._internal.systems.pgpool.pcp.program", lambda name, _image: f"/usr/sbin/{name}"
+    )
 
 
 def test_a_setting_that_pgpool_refuses_is_refused_before_there_is_a_lab() -> None:

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from skips import require
 
-from outlast.plugins._deployment.formats.conf import pgpool_refuses
-from outlast.plugins._deployment.formats.conf_units import as_boolean
-from outlast.plugins._deployment.model.pgpool_values import (
+from outlast._internal.deployment.formats.conf import pgpool_refuses
+from outlast._internal.deployment.formats.conf_units import as_boolean
+from outlast._internal.deployment.model.pgpool_values import (
     CHOICES,
     FLAGS,
     INTEGERS,
@@ -18,7 +18,7 @@ from outlast.plugins._deployment.model.pgpool_values import (
     SWITCHES,
     integer_of,
 )
-from outlast.systems.programs import missing
+from outlast._internal.lab.interfaces.programs import missing
 
 PGPOOL = "/usr/sbin/pgpool"
 BEFORE_4_2 = ("master", "ALWAYS_MASTER")

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 from skips import needs
 
-from outlast.errors import UnavailableError
-from outlast.plugins._stack.packages import install_program, program_folder
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.places.as_written.software.packages import install_program, program_folder
 
 APT = r"""#!/bin/sh
 [ "$1" = download ] || exec echo 'Inst library (1 Debian)'

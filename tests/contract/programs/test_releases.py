@@ -6,9 +6,9 @@ from pathlib import Path
 
 from skips import needs
 
-from outlast.config.loader import load_cluster
-from outlast.plugins.pgpool import settings
-from outlast.plugins.postgres.builds.packages import postgres_package_hint
+from outlast._internal.base.config.loader import load_cluster
+from outlast._internal.postgres.builds.packages import postgres_package_hint
+from outlast._internal.systems.pgpool import settings
 
 RENAMED = {"socket_dir", "unix_socket_directories", "delegate_IP", "delegate_ip", "logdir", "work_dir"}
 

@@ -10,15 +10,15 @@ from pathlib import Path
 import pytest
 from skips import require
 
-from outlast.plugins._deployment.model.repmgr import DEFAULTS
-from outlast.plugins._deployment.model.repmgr_values import (
+from outlast._internal.deployment.model.repmgr import DEFAULTS
+from outlast._internal.deployment.model.repmgr_values import (
     LEAST,
     REQUIRED,
     SWITCHES,
     keyword_meant,
     objection,
 )
-from outlast.systems.programs import missing
+from outlast._internal.lab.interfaces.programs import missing
 
 SOUND = {
     "node_id": "1",

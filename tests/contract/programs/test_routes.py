@@ -8,16 +8,16 @@ from pathlib import Path
 import pytest
 from skips import needs
 
-from outlast.config import ClusterSpec, load_cluster
-from outlast.plugins.patroni.cluster import PatroniCluster
-from outlast.plugins.postgres.routes.haproxy import config_text, haproxy_config
-from outlast.plugins.postgres.routes.pgbouncer import pgbouncer_config
-from outlast.plugins.postgres.servers.server_group import ServerGroup
-from outlast.routes import registry
-from outlast.systems import programs
-from outlast.systems.base import HealthCheck, Role
-from outlast.systems.credentials import Credentials
-from outlast.testing.fake_host import FakeLab
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.lab.interfaces import programs
+from outlast._internal.lab.interfaces.base import HealthCheck, Role
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.routes import registry
+from outlast._internal.postgres.routes.haproxy import config_text, haproxy_config
+from outlast._internal.postgres.routes.pgbouncer import pgbouncer_config
+from outlast._internal.postgres.servers.server_group import ServerGroup
+from outlast._internal.systems.patroni.cluster import PatroniCluster
+from outlast._internal.testing.fake_host import FakeLab
 
 
 def patroni(spec: ClusterSpec, tmp_path: Path) -> PatroniCluster:

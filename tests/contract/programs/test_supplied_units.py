@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 from skips import cannot
 
-from outlast.plugins._deployment.formats.units import load_unit
-from outlast.plugins._deployment.hosts import StackHost
-from outlast.plugins._deployment.services import supply_units
+from outlast._internal.deployment.formats.units import load_unit
+from outlast._internal.deployment.hosts import StackHost
+from outlast._internal.deployment.services import supply_units
 
 
 @pytest.mark.parametrize(

@@ -7,15 +7,15 @@ from unittest.mock import AsyncMock, patch
 import pytest
 from skips import unless
 
-from outlast.errors import UnavailableError
-from outlast.experiments.suites.labs import SuiteLabs
-from outlast.experiments.suites.suite import (
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.experiments.suites.labs import SuiteLabs
+from outlast._internal.experiments.suites.suite import (
     load_suite,
     run_suite,
 )
-from outlast.hosts import disks
-from outlast.report.suite_report import SkippedReport
-from outlast.run.request import RunRequest
+from outlast._internal.lab.hosts import disks
+from outlast._internal.results.report.suite_report import SkippedReport
 
 pytestmark = unless(disks.unavailable())
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from message_log import QUICK_SNAPSHOTS
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster
 
 

@@ -19,7 +19,7 @@ from kafka_requests import ask, connect, errors, found, receive, request
 from message_log import settings
 from waiting import for_s, until
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster
 
 

@@ -16,7 +16,7 @@ from confluent_kafka import Producer
 from minio_server import running_minio
 from volatile_disk import VolatileDisk
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.config import ObjectStoreSettings
 from raftlog.core.types import SnapshotPoint
 from raftlog.errors import ConfigError, RaftlogError

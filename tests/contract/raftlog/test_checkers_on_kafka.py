@@ -13,18 +13,18 @@ from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
 from waiting import for_s, until
 
-from outlast.checkers.base import Verdict
-from outlast.checkers.durability.lost_writes import LostWrites
-from outlast.checkers.logs.log_order import LogOrder
-from outlast.clock import deadline_ns
-from outlast.history.history import History
-from outlast.history.reading import read_ops
-from outlast.plugins.kafka.group_reads import GroupReads
-from outlast.plugins.kafka.transaction_checker import LogTransactions
-from outlast.timeout_scaling import scaled
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_worker import ProtocolWorker
-from outlast.workloads.read_back import ExternalFinalRead
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.protocol_worker import ProtocolWorker
+from outlast._internal.drill.workloads.read_back import ExternalFinalRead
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.checkers.durability.lost_writes import LostWrites
+from outlast._internal.results.checkers.logs.log_order import LogOrder
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.reading import read_ops
+from outlast._internal.systems.kafka.group_reads import GroupReads
+from outlast._internal.systems.kafka.transaction_checker import LogTransactions
 
 pytestmark = [pytest.mark.slow, skips.unless(missing_tools())]
 

@@ -13,7 +13,7 @@ import kafka
 import pytest
 from skips import needs
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster
 
 COUNT = 200

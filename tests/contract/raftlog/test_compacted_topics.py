@@ -16,7 +16,7 @@ from kafka_requests import ask, connect, found
 from message_log import QUICK_SNAPSHOTS
 from waiting import until
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")

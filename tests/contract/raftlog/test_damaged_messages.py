@@ -9,7 +9,7 @@ from hostile_clients import produce
 from kafka_requests import connect, errors, receive
 from message_log import make_topic, planted, read_all
 
-from outlast.plugins.kafka.wire import record_batch
+from outlast._internal.systems.kafka.wire import record_batch
 from raftlog.errors import CorruptError
 from raftlog.testing.local_cluster import LocalCluster, wait_for
 

@@ -12,7 +12,7 @@ from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, C
 from message_log import QUICK_SNAPSHOTS, Writer, make_topic, read_all
 from waiting import until
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.cli import _parser
 from raftlog.config import NodeConfig, SecuritySettings, load
 from raftlog.kafka.apis import APIS

@@ -10,7 +10,7 @@ import pytest
 from kafka_requests import ask, connect, errors, found, receive, request
 from message_log import Writer, make_topic
 
-from outlast.plugins.kafka.wire import batch_of, record_batch
+from outlast._internal.systems.kafka.wire import batch_of, record_batch
 from raftlog.store.versions import NEWEST
 from raftlog.testing.local_cluster import LocalCluster, wait_for
 

@@ -16,8 +16,8 @@ from kafka_requests import ask, connect, errors, found
 from message_log import make_topic
 from waiting import until
 
-from outlast.plugins.kafka.wire import record_batch
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.systems.kafka.wire import record_batch
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess
 
 LEADER, BOUNDED, LINEARIZABLE = 1, 2, 3

@@ -22,7 +22,7 @@ from client_scenario import (
 )
 from skips import cannot, needs
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster
 
 ROWS = {

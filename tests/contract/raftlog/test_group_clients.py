@@ -16,7 +16,7 @@ from message_log import make_topic, transfer
 from skips import cannot
 from waiting import until
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster, wait_for
 
 KAFKAJS_CONSUMER = Path(__file__).parent / "clients" / "kafkajs_commits.js"

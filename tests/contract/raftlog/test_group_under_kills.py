@@ -19,7 +19,7 @@ from confluent_kafka import Consumer, KafkaException, Producer
 from message_log import QUICK_SNAPSHOTS, make_topic, planted
 from waiting import until
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster, wait_for
 
 pytestmark = pytest.mark.slow

@@ -14,8 +14,8 @@ from kafka_requests import ask, connect, errors, receive
 from loop_watch import ELECTION_S, WATCH, longest_stall_s
 from message_log import make_topic, planted
 
-from outlast.plugins.kafka.wire import record_batch
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.systems.kafka.wire import record_batch
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
 
 pytestmark = pytest.mark.slow

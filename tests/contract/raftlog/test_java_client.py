@@ -17,7 +17,7 @@ from client_scenario import (
 )
 from skips import needs
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster
 
 

@@ -13,7 +13,7 @@ from confluent_kafka import Consumer
 from skips import needs
 from waiting import until
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster
 
 TOPICS = "TopicCommand"

@@ -17,7 +17,7 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, TopicPartition
 from message_log import make_topic, settings, transfer
 from skips import cannot
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster
 
 PROGRAM = Path(__file__).parent / "clients" / "kafkajs_transactions.js"

@@ -11,7 +11,7 @@ from kafka_requests import ask, connect, errors, receive, request
 from loop_watch import ELECTION_S, WATCH, longest_stall_s
 from message_log import Writer, assert_nothing_lost, make_topic, planted
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.peer_protocol import FRAME_MAX
 from raftlog.store.state_machine import VALUE_MAX
 from raftlog.testing.local_cluster import LocalCluster, wait_for

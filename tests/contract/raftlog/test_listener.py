@@ -12,7 +12,7 @@ import pytest
 import uvloop
 from skips import unless
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.config import split_address
 from raftlog.security import listener
 from raftlog.testing.local_cluster import free_ports

@@ -16,7 +16,7 @@ from kafka_requests import ask, connect, errors, found, receive, request
 from message_log import planted
 from skips import cannot_mark
 
-from outlast.plugins.kafka.wire import record_batch
+from outlast._internal.systems.kafka.wire import record_batch
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
 
 MIB = 1 << 20

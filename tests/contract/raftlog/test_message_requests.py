@@ -15,7 +15,7 @@ from kafka_fields.offsets import EARLIEST, LATEST, MAX_TIMESTAMP, epoch_end, lis
 from kafka_requests import connect, request
 from message_log import settings, transfer
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster
 
 

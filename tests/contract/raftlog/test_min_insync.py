@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from kafka_requests import ask, connect, errors
 
-from outlast.plugins.kafka.wire import record_batch
+from outlast._internal.systems.kafka.wire import record_batch
 from raftlog.testing.local_cluster import LocalCluster, wait_for
 
 

@@ -16,7 +16,7 @@ import pytest
 from confluent_kafka import Producer
 from message_log import QUICK_SNAPSHOTS, Writer, assert_nothing_lost, cli, make_topic, read_all
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster, wait_for
 
 

@@ -12,8 +12,8 @@ from hostile_clients import produce
 from kafka_requests import connect, errors, receive
 from message_log import QUICK_SNAPSHOTS, Writer, assert_nothing_lost, cli, make_topic, planted
 
-from outlast.plugins.kafka.wire import record_batch
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.systems.kafka.wire import record_batch
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
 
 

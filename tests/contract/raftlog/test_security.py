@@ -30,8 +30,8 @@ from scramp import ScramClient
 from skips import needs
 from waiting import until
 
-from outlast.plugins.kafka.wire import record_batch
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.systems.kafka.wire import record_batch
 from raftlog.cli import main
 from raftlog.config import load
 from raftlog.kafka.apis import APIS

@@ -17,7 +17,7 @@ from kafka_requests import ask, connect, errors, found
 from message_log import cli, make_topic
 from prometheus_client.parser import text_string_to_metric_families
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
 
 SHARDS = 6

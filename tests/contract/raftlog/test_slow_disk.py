@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from message_log import planted
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.config import load
 from raftlog.store.versions import NEWEST
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for

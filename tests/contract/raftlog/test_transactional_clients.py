@@ -16,8 +16,8 @@ from kafka_requests import ask, connect, errors, found, receive, request
 from message_log import QUICK_SNAPSHOTS, Writer, begun, make_topic, settings, transfer
 from waiting import until
 
-from outlast.plugins.kafka.wire import record_batch
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.systems.kafka.wire import record_batch
 from raftlog.peer_protocol import FrameKind, frame
 from raftlog.store.transaction_index import marker
 from raftlog.testing.local_cluster import LocalCluster

@@ -12,7 +12,7 @@ import pytest
 from kafka_requests import ask, connect, errors
 from message_log import QUICK_SNAPSHOTS, Writer, assert_nothing_lost, make_topic, planted
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.store.versions import NEWEST, Version
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
 

@@ -14,7 +14,7 @@ from kafka_requests import ask, connect, errors, found, receive, request
 from message_log import begun, make_topic
 from waiting import until
 
-from outlast.plugins.kafka.wire import record_batch
+from outlast._internal.systems.kafka.wire import record_batch
 from raftlog.testing.local_cluster import LocalCluster
 
 MINUTE = timedelta(minutes=1)

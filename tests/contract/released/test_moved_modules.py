@@ -6,11 +6,11 @@ from importlib import import_module
 from pathlib import Path
 
 import pytest
+from outlast.timeout_scaling import scaled
 from public_surface import released_names
 from tests.unit.config.importers.test_importers import Machine
 
 from outlast.moved import successors
-from outlast.timeout_scaling import scaled
 
 RELEASED = released_names()
 
@@ -41,7 +41,6 @@ def test_the_table_points_at_modules_that_exist():
 
 def test_a_module_that_moved_is_one_object_under_both_names():
     import outlast.systems.patroni.watchdog
-
     from outlast.faults import net_loss
 
     assert net_loss is import_module("outlast.faults.network.net_loss")
@@ -83,11 +82,10 @@ def test_raftlog_keeps_its_old_names(old, new, name):
 
 
 def test_the_released_compose_helpers_still_work(tmp_path):
+    from outlast.config.importers.base import At, Source
     from outlast.config.importers.compose_environment import take_node_variable
     from outlast.config.importers.compose_files import read_files
     from outlast.config.importers.draft import Draft, DraftNode
-
-    from outlast.config.importers.base import At, Source
 
     (tmp_path / ".env").write_text("OTHER=db.yml\n")
     (tmp_path / "compose.yml").write_text("include: [$OTHER]\n")

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Consumer, TopicPartition
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog import records
 from raftlog.config import SecuritySettings, load
 from raftlog.errors import ConfigError

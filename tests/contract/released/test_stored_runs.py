@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from outlast.cli.main import run
-from outlast.history.live_samples import SAMPLES_FILE, read_samples
-from outlast.web.run_index import RunIndex
+from outlast._internal.frontends.cli.main import run
+from outlast._internal.frontends.web.run_index import RunIndex
+from outlast._internal.results.history.live_samples import SAMPLES_FILE, read_samples
 
 RELEASED = Path(__file__).parents[2] / "support/released"
 RUNS = {

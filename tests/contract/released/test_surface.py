@@ -5,7 +5,7 @@ from __future__ import annotations
 import public_surface
 import pytest
 
-from outlast import api
+from outlast._internal.frontends import api
 
 
 def test_no_line_of_a_released_surface_is_gone() -> None:

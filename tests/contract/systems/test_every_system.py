@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 from skips import require
 
-from outlast.config import ClusterSpec, load_cluster
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.drill.run.node_logs import store_logs
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.programs import missing
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.routes.registry import with_route
+from outlast._internal.monitoring.services import with_monitoring
 from outlast.contract import SystemContract
-from outlast.plugins.monitoring.services import with_monitoring
-from outlast.routes.registry import with_route
-from outlast.run.node_logs import store_logs
-from outlast.systems.base import Cluster
-from outlast.systems.programs import missing
-from outlast.systems.registry import system
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(240)]
 

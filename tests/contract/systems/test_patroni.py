@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from labs import lab_up
 
-from outlast.clusters import lookup
-from outlast.config import load_cluster
-from outlast.plugins.patroni.cluster import PatroniCluster
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.systems.patroni.cluster import PatroniCluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

@@ -13,18 +13,18 @@ from labs import ODD_FOLDER, lab_up
 from skips import needs
 from waiting import for_s, until_async
 
-from outlast.clusters import lifecycle, lookup
-from outlast.clusters import operation as operate
-from outlast.config import load_cluster
-from outlast.errors import ClusterError
-from outlast.plugins.pgpool import settings
-from outlast.plugins.pgpool.cluster import PgpoolCluster
-from outlast.plugins.pgpool.pcp import Pcp
-from outlast.plugins.pgpool.system import TOOLS
-from outlast.plugins.postgres.servers.parameters import set_parameters
-from outlast.plugins.streaming.cluster import StreamingCluster
-from outlast.systems.base import Role
-from outlast.systems.wait import wait_for, wait_until_ready
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.clusters import operation as operate
+from outlast._internal.lab.interfaces.base import Role
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
+from outlast._internal.postgres.servers.parameters import set_parameters
+from outlast._internal.systems.pgpool import settings
+from outlast._internal.systems.pgpool.cluster import PgpoolCluster
+from outlast._internal.systems.pgpool.pcp import Pcp
+from outlast._internal.systems.pgpool.system import TOOLS
+from outlast._internal.systems.streaming.cluster import StreamingCluster
 
 READS = 300
 _COUNT = (
@@ -266,7 +266,7 @@ def test_without_pgpool_the_servers_start_and_the_skip_is_reported(
 ) -> None:
     monkeypatch.setenv("OUTLAST_STATE", str(tmp_path / "state"))
     monkeypatch.setattr(
-        "outlast.plugins.pgpool.system.missing",
+        "outlast._internal.systems.pgpool.system.missing",
         lambda *_names, image: "pgpool is not installed (make systems)",
     )
     said: list[str] = []

@@ -17,16 +17,16 @@ from labs import lab_up
 from skips import needs
 from waiting import until_async
 
-from outlast.clusters import lookup
-from outlast.clusters.service_registry import start_member
-from outlast.config import load_cluster
-from outlast.plugins.pgpool import settings
-from outlast.plugins.pgpool.cluster import PgpoolCluster
-from outlast.plugins.pgpool.rest import program as rest
-from outlast.plugins.pgpool.system import TOOLS
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for, wait_until_ready
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters.service_registry import start_member
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
+from outlast._internal.systems.pgpool import settings
+from outlast._internal.systems.pgpool.cluster import PgpoolCluster
+from outlast._internal.systems.pgpool.rest import program as rest
+from outlast._internal.systems.pgpool.system import TOOLS
 
 pytestmark = [
     pytest.mark.lab,

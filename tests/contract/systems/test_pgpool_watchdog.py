@@ -13,22 +13,22 @@ import pytest
 from labs import lab_up
 from skips import cannot, needs
 
-from outlast.clusters import lookup
-from outlast.clusters import operation as operate
-from outlast.config import load_cluster
-from outlast.faults import journal
-from outlast.faults.base import with_defaults
-from outlast.faults.host.host_state import bring_back
-from outlast.faults.registry import fault
-from outlast.faults.targets import resolve
-from outlast.hosts.base import Program
-from outlast.plugins.pgpool.cluster import PgpoolCluster
-from outlast.plugins.pgpool.releases import broken_life_check
-from outlast.plugins.pgpool.rest.program import REST_USER
-from outlast.plugins.pgpool.settings import MAIN_PORT
-from outlast.plugins.pgpool.system import TOOLS
-from outlast.systems.wait import wait_for, wait_until_ready
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import with_defaults
+from outlast._internal.drill.faults.host.host_state import bring_back
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters import operation as operate
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
+from outlast._internal.systems.pgpool.cluster import PgpoolCluster
+from outlast._internal.systems.pgpool.releases import broken_life_check
+from outlast._internal.systems.pgpool.rest.program import REST_USER
+from outlast._internal.systems.pgpool.settings import MAIN_PORT
+from outlast._internal.systems.pgpool.system import TOOLS
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, needs(*TOOLS)]
 

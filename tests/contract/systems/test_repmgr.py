@@ -14,14 +14,14 @@ from program import outlast
 from skips import needs
 from waiting import for_s, until_async
 
-from outlast.clusters import lookup
-from outlast.config import load_cluster
-from outlast.plugins._stack.subject import read_subject
-from outlast.plugins.postgres.servers.server import quote
-from outlast.plugins.repmgr import settings
-from outlast.plugins.repmgr.cluster import RepmgrCluster
-from outlast.plugins.repmgr.member import DAEMON_LOG
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.assess.sources.subject import read_subject
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.interfaces.wait import wait_until_ready
+from outlast._internal.postgres.servers.server import quote
+from outlast._internal.systems.repmgr import settings
+from outlast._internal.systems.repmgr.cluster import RepmgrCluster
+from outlast._internal.systems.repmgr.member import DAEMON_LOG
 
 pytestmark = [pytest.mark.lab, needs("repmgr")]
 

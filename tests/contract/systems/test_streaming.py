@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from outlast.clusters import lifecycle
-from outlast.config import load_cluster
-from outlast.errors import ClusterError
-from outlast.plugins.streaming import failover
-from outlast.plugins.streaming.cluster import StreamingCluster
-from outlast.systems.base import Role
-from outlast.systems.wait import wait_for, wait_until_ready
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.interfaces.base import Role
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
+from outlast._internal.systems.streaming import failover
+from outlast._internal.systems.streaming.cluster import StreamingCluster
 
 
 def on_a_cluster(

@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 from skips import require
 
-from outlast.clusters import lifecycle
-from outlast.clusters.removal import take_down
-from outlast.config import ClusterSpec
-from outlast.plugins.postgres.importers.synchronous import parse_standby_names
-from outlast.plugins.postgres.servers.server_group import ServerGroup
-from outlast.systems.registry import system
-from outlast.systems.wait import wait_for
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.clusters.removal import take_down
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.servers.server_group import ServerGroup
+from outlast._internal.translate.synchronous import parse_standby_names
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

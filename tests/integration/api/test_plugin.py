@@ -10,10 +10,10 @@ from unittest.mock import Mock
 
 import pytest
 
-import outlast.api
-from outlast.api.evidence import keep
-from outlast.config import ClusterSpec
-from outlast.errors import ClusterError, ConfigError, UnavailableError
+import outlast._internal.frontends.api
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
+from outlast._internal.frontends.api.evidence import keep
 
 pytest_plugins = ["pytester"]
 
@@ -40,7 +40,7 @@ class Told:
 def project(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pytest.Pytester:
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     monkeypatch.setattr(Told, "made", [])
-    monkeypatch.setattr(outlast.api, "cluster", Told)
+    monkeypatch.setattr(outlast._internal.frontends.api, "cluster", Told)
     return pytester
 
 
@@ -163,7 +163,7 @@ def test_a_machine_without_labs_skips_with_the_reason_or_fails(
     def refuse(*_: Any, **__: Any) -> None:
         raise UnavailableError("the kernel refuses namespaces", hint="run as root")
 
-    monkeypatch.setattr(outlast.api, "cluster", refuse)
+    monkeypatch.setattr(outlast._internal.frontends.api, "cluster", refuse)
     project.makepyfile("def test_a(ha_cluster): pass\ndef test_b(ha_cluster): pass")
     skipped = run(project)
     skipped.assert_outcomes(skipped=2)
@@ -181,7 +181,7 @@ def test_a_cluster_that_does_not_come_up_is_an_error_never_a_skip(
     def fail(*_: Any, **__: Any) -> None:
         raise error
 
-    monkeypatch.setattr(outlast.api, "cluster", fail)
+    monkeypatch.setattr(outlast._internal.frontends.api, "cluster", fail)
     project.makepyfile("def test_a(ha_cluster): pass")
     failed = run(project)
     failed.assert_outcomes(errors=1)
@@ -191,7 +191,7 @@ def test_a_cluster_that_does_not_come_up_is_an_error_never_a_skip(
 def test_an_unavailable_fault_skips_the_test_with_its_reason(project: pytest.Pytester) -> None:
     project.makepyfile(
         """
-        from outlast.errors import UnavailableError
+        from outlast._internal.base.errors import UnavailableError
         def test_a(ha_cluster): raise UnavailableError("disks=on needs root")
         """
     )

@@ -10,13 +10,13 @@ from typing import Any
 import pytest
 from scripted_labs import ScriptedLabs
 
-from outlast.config import ClusterSpec, load_cluster
-from outlast.config.loader import stored_drill
-from outlast.experiments.assess import assessor
-from outlast.experiments.assess.objectives import read_objectives
-from outlast.history.assessment import Assessment, FindingKind
-from outlast.systems.assessment import FailureMode, ObservedSymptom, Remedy
-from outlast.systems.registry import system
+from outlast._internal.assess import assessor
+from outlast._internal.assess.objectives import read_objectives
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.lab.interfaces.assessment import FailureMode, ObservedSymptom, Remedy
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.assessment import Assessment, FindingKind
 
 REMEDIES: dict[FindingKind, list[dict[str, object]]] = {
     FindingKind.LOST_WRITES: [{"sync": "on"}, {"sync": "strict"}],

@@ -11,15 +11,15 @@ from program import outlast_in_process
 from scripted_labs import Happening, ScriptedLabs, report_of
 from waiting import until
 
-from outlast.config import ClusterSpec, DrillSpec, load_cluster
-from outlast.config.loader import stored_drill
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.history.assessment import Assessment
-from outlast.history.assessment_store import load_assessment
-from outlast.hosts.state import runs_folder
-from outlast.report.assessment.summary import answer
-from outlast.systems.assessment import FailureMode, Remedy
-from outlast.systems.registry import system
+from outlast._internal.assess.report.summary import answer
+from outlast._internal.base.config import ClusterSpec, DrillSpec, load_cluster
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.hosts.state import runs_folder
+from outlast._internal.lab.interfaces.assessment import FailureMode, Remedy
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.assessment import Assessment
+from outlast._internal.results.history.assessment_store import load_assessment
 
 Assess = Callable[..., Awaitable[Assessment]]
 

@@ -10,14 +10,14 @@ from rich.console import Console
 from scripted_labs import Happening, ScriptedLabs, report_of
 
 import outlast
-from outlast.config import load_cluster
-from outlast.experiments.assess._selection import FailureSelection
-from outlast.history.assessment import FindingKind
-from outlast.plugins.postgres.system import PostgresSystem
-from outlast.report.assessment import html, junit
-from outlast.report.assessment.terminal import print_assessment_summary
-from outlast.systems.assessment import Remedy
-from outlast.systems.registry import system
+from outlast._internal.assess.report import html, junit
+from outlast._internal.assess.report.terminal import print_assessment_summary
+from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.interfaces.assessment import Remedy
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres.system import PostgresSystem
+from outlast._internal.results.history.assessment import FindingKind
 
 WAITS = ("primary-partition", "primary-power-off", "frozen-primary", "second-failover", "standby-power-off")
 

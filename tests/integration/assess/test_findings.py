@@ -9,16 +9,16 @@ from pathlib import Path
 import pytest
 from scripted_labs import Happening, ScriptedLabs, report_of
 
-from outlast.config import ClusterSpec, DrillSpec, load_cluster
-from outlast.config.loader import load_drill_to_run
-from outlast.errors import ConfigError
-from outlast.experiments.assess._local_labs import LocalLabs
-from outlast.experiments.assess.objectives import read_objectives
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.history.assessment import Assessment, RecoveryObjectives
-from outlast.history.assessment_store import load_assessment
-from outlast.report.assessment import json_document, junit_cases, page
-from outlast.report.run_report import FaultReport
+from outlast._internal.assess.local_labs import LocalLabs
+from outlast._internal.assess.objectives import read_objectives
+from outlast._internal.assess.report import json_document, junit_cases, page
+from outlast._internal.base.config import ClusterSpec, DrillSpec, load_cluster
+from outlast._internal.base.config.loader import load_drill_to_run
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.results.history.assessment import Assessment, RecoveryObjectives
+from outlast._internal.results.history.assessment_store import load_assessment
+from outlast._internal.results.report.run_report import FaultReport
 
 Assess = Callable[..., Awaitable[Assessment]]
 

@@ -7,15 +7,15 @@ import pytest
 from rich.console import Console
 from scripted_labs import Happening, ScriptedLabs, report_of
 
-from outlast.config import load_cluster
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.history._review import ReviewItem
-from outlast.history.assessment import ConfigChange, FindingKind
-from outlast.history.assessment_store import load_assessment
-from outlast.report.assessment import html, junit
-from outlast.report.assessment.terminal import print_assessment_summary
-from outlast.systems.assessment import Remedy
-from outlast.systems.registry import system
+from outlast._internal.assess.report import html, junit
+from outlast._internal.assess.report.terminal import print_assessment_summary
+from outlast._internal.base.config import load_cluster
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.interfaces.assessment import Remedy
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.assessment import ConfigChange, FindingKind
+from outlast._internal.results.history.assessment_store import load_assessment
+from outlast._internal.results.history.review import ReviewItem
 
 
 def loss(drill, spec):

@@ -7,13 +7,13 @@ from contextlib import closing
 import pytest
 from rich.console import Console
 
-from outlast.cli.experiments._assess_table import drawn
-from outlast.errors import UnavailableError
-from outlast.experiments.assess._local_labs import LabPhase, phase_of, room_for
-from outlast.experiments.assess._status import TrialStatus
-from outlast.experiments.campaigns import _capacity
-from outlast.experiments.campaigns._forked_runs import ForkServer
-from outlast.history.live import Live, LiveFault
+from outlast._internal.assess.local_labs import LabPhase, phase_of, room_for
+from outlast._internal.assess.status import TrialStatus
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.experiments.campaigns import capacity
+from outlast._internal.experiments.campaigns.forked_runs import ForkServer
+from outlast._internal.frontends.cli.assess.table import drawn
+from outlast._internal.results.history.live import Live, LiveFault
 
 GIB = 1 << 30
 
@@ -99,7 +99,7 @@ def test_a_containers_limits_count(tmp_path, monkeypatch, groups, files):
     }.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(f"{text}\n")
-    assert (_capacity.cores(tmp_path), _capacity.free_bytes(tmp_path)) == (1.5, 2 * GIB)
+    assert (capacity.cores(tmp_path), capacity.free_bytes(tmp_path)) == (1.5, 2 * GIB)
 
 
 async def test_each_fork_reports_its_own_result_and_a_dead_server_is_an_error(tmp_path):

@@ -8,16 +8,16 @@ from dataclasses import dataclass, field, replace
 import pytest
 from scripted_labs import Happening, report_of
 
-from outlast.config import load_cluster
-from outlast.errors import ConfigError
-from outlast.experiments.assess._place import AwaitsOperatorError, ExcludedFailure, PlaceUnusableError
-from outlast.experiments.assess._selection import FailureSelection
-from outlast.experiments.assess.assessor import AssessmentRequest, Assessor
-from outlast.history.assessment import FindingKind
-from outlast.report.assessment import document, html
-from outlast.report.assessment.summary import early_end
-from outlast.systems.assessment import ObservedSymptom
-from outlast.systems.registry import system
+from outlast._internal.assess.assessor import AssessmentRequest, Assessor
+from outlast._internal.assess.place import AwaitsOperatorError, ExcludedFailure, PlaceUnusableError
+from outlast._internal.assess.report import document, html
+from outlast._internal.assess.report.summary import early_end
+from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.lab.interfaces.assessment import ObservedSymptom
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.assessment import FindingKind
 
 NAMES = ["network-blip", "primary-power-off", "primary-partition"]
 SPEC = load_cluster("patroni", ["profile=fast", "sync=off"])

@@ -7,12 +7,12 @@ from dataclasses import replace
 import pytest
 from scripted_labs import Happening, ScriptedLabs, report_of
 
-from outlast.config import load_cluster
-from outlast.config.loader import stored_drill
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.plugins.postgres._failures.for_programs import ProgramCatalog
-from outlast.report._program import ProgramReport
-from outlast.systems.assessment import AssessedProgram
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.interfaces.assessment import AssessedProgram
+from outlast._internal.postgres.failures.for_programs import ProgramCatalog
+from outlast._internal.results.report.program import ProgramReport
 
 ALL_CHECKED = ProgramReport(100, 0, 0, {}, (), None, None, "", "output.log")
 UNLOGGED = "the program's writes to the unlogged table carts"

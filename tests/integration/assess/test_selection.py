@@ -10,12 +10,12 @@ from rich.console import Console
 from scripted_labs import Happening, ScriptedLabs, report_of
 
 import outlast
-from outlast.errors import ConfigError
-from outlast.experiments.assess._selection import FailureSelection
-from outlast.history.assessment_store import load_assessment
-from outlast.hosts.state import runs_folder
-from outlast.report.assessment import document, html, junit
-from outlast.report.assessment.terminal import print_assessment_summary
+from outlast._internal.assess.report import document, html, junit
+from outlast._internal.assess.report.terminal import print_assessment_summary
+from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.lab.hosts.state import runs_folder
+from outlast._internal.results.history.assessment_store import load_assessment
 
 
 def summary(result):
@@ -204,7 +204,7 @@ def test_a_selection_that_cannot_be_honoured_is_refused_before_anything_starts(w
 
 async def test_the_progress_says_why_a_failure_runs_again(assess, monkeypatch):
     lines: list[str] = []
-    report = "outlast.experiments.assess.assessor.Assessor._report"
+    report = "outlast._internal.assess.assessor.Assessor._report"
     monkeypatch.setattr(report, lambda _self, line: lines.append(line))
     await assess(ScriptedLabs(lossy), _selection=FailureSelection(only=("partition",)))
     assert any(line.startswith("running again to confirm the result: ") for line in lines)

@@ -5,13 +5,13 @@ import asyncio
 import pytest
 from scripted_labs import Happening, ScriptedLabs
 
-from outlast.config.loader import stored_drill
-from outlast.experiments.assess import suspects
-from outlast.experiments.assess.cases import Suspicion
-from outlast.history.assessment import FindingKind, SimulationEffort
-from outlast.report.assessment.recovery import recovery_rows
-from outlast.report.assessment.summary import answer
-from outlast.systems.assessment import FailureMode
+from outlast._internal.assess import suspects
+from outlast._internal.assess.cases import Suspicion
+from outlast._internal.assess.report.recovery import recovery_rows
+from outlast._internal.assess.report.summary import answer
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.results.history.assessment import FindingKind, SimulationEffort
 
 LIST = ["partition", "manager", "blip"]
 LOSS = FindingKind.LOST_WRITES

@@ -16,22 +16,22 @@ from unittest.mock import AsyncMock
 import pytest
 from reports import run_of
 
-from outlast.checkers.base import Evidence, Verdict
-from outlast.checkers.overload import TOO_BUSY
-from outlast.cli.main import run
-from outlast.errors import HistoryError, UnavailableError
-from outlast.experiments.campaigns.campaign import Campaign, Until
-from outlast.experiments.campaigns.executor import TRIES_MAX, LocalExecutor, start_outlast
-from outlast.experiments.campaigns.metrics import serving_metrics
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.experiments.campaigns.workers import WorkerExecutor
-from outlast.history.campaigns import CampaignPlan, CampaignRun, CampaignStore
-from outlast.hosts.state import new_run_folder
-from outlast.report.campaign import cell_columns, lines_below
-from outlast.report.campaign_report import campaign_report
-from outlast.report.findings import CheckResult
-from outlast.report.statistics import wilson
-from outlast.systems.http import fetch
+from outlast._internal.base.errors import HistoryError, UnavailableError
+from outlast._internal.experiments.campaigns.campaign import Campaign, Until
+from outlast._internal.experiments.campaigns.executor import TRIES_MAX, LocalExecutor, start_outlast
+from outlast._internal.experiments.campaigns.metrics import serving_metrics
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.experiments.campaigns.workers import WorkerExecutor
+from outlast._internal.frontends.cli.main import run
+from outlast._internal.lab.hosts.state import new_run_folder
+from outlast._internal.lab.interfaces.http import fetch
+from outlast._internal.results.checkers.base import Evidence, Verdict
+from outlast._internal.results.checkers.overload import TOO_BUSY
+from outlast._internal.results.history.campaigns import CampaignPlan, CampaignRun, CampaignStore
+from outlast._internal.results.report.campaign import cell_columns, lines_below
+from outlast._internal.results.report.campaign_report import campaign_report
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.statistics import wilson
 
 PLAIN: tuple[tuple[str, ...], ...] = ((),)
 LOST = CheckResult("lost_writes", Verdict.FAIL, "3 of 9 are lost", 3, anomalies={"lost": 3},
@@ -214,7 +214,7 @@ async def test_parallelism_is_limited_by_cores_and_memory(
             return RunEnd(0, {**report(), "lateness": {"wanted": wanted}})
 
     monkeypatch.setattr(os, "sched_getaffinity", lambda _pid: {0, 1})
-    monkeypatch.setattr("outlast.experiments.campaigns.executor._places_by_memory", lambda: 9)
+    monkeypatch.setattr("outlast._internal.experiments.campaigns.executor._places_by_memory", lambda: 9)
     machine = Machine(jobs, tmp_path)
     await Campaign(stored(tmp_path), machine, Until(60), lambda _text: None).run()
     assert machine.places == places

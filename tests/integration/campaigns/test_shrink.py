@@ -12,13 +12,11 @@ from unittest.mock import Mock
 import pytest
 from reports import run_of
 
-from outlast.checkers.base import Verdict
-from outlast.cli.experiments.shrink import _blamed
-from outlast.config import TimelineEntry, load_cluster, load_drill
-from outlast.errors import ConfigError
-from outlast.experiments.campaigns.chaos import chaos_drill
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.experiments.campaigns.shrink import (
+from outlast._internal.base.config import TimelineEntry, load_cluster, load_drill
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.experiments.campaigns.chaos import chaos_drill
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.experiments.campaigns.shrink import (
     Kept,
     Repeats,
     Reproducer,
@@ -28,7 +26,9 @@ from outlast.experiments.campaigns.shrink import (
     smallest,
     with_faults,
 )
-from outlast.report.findings import CheckResult
+from outlast._internal.frontends.cli.experiments.shrink import _blamed
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.report.findings import CheckResult
 
 CLUSTER = load_cluster("patroni-3dcs", ["sync=off", "profile=fast"])
 CHAOS = chaos_drill("all", 400, 3, CLUSTER)
@@ -143,8 +143,8 @@ def test_a_schedule_without_some_faults_takes_less_time_and_keeps_its_order() ->
 
 @pytest.mark.parametrize("sets", [["profile=fast"], ["dataset=null", "ports={}"]])
 def test_a_written_drill_includes_its_cluster(sets: list[str], tmp_path: Path) -> None:
-    from outlast.config import preset_names
-    from outlast.config.writing import written_drill
+    from outlast._internal.base.config import preset_names
+    from outlast._internal.base.config.writing import written_drill
 
     for preset in preset_names():
         cluster = load_cluster(preset, sets)

@@ -10,17 +10,17 @@ import pytest
 from click.testing import CliRunner
 from reports import run_of
 
-from outlast.checkers.base import Verdict
-from outlast.cli.experiments.tune import tune
-from outlast.config import ClusterSpec, load_cluster, load_drill
-from outlast.errors import OutlastError
-from outlast.experiments.campaigns.executor import LocalExecutor
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.experiments.campaigns.timings import knob_of, timings_within
-from outlast.experiments.campaigns.tune import Boundary, Tolerance, boundary, pareto_front
-from outlast.plugins.patroni.settings import illegal_timing, timing
-from outlast.report.findings import CheckResult
-from outlast.run.plan import make_plan
+from outlast._internal.base.config import ClusterSpec, load_cluster, load_drill
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.drill.run.plan import make_plan
+from outlast._internal.experiments.campaigns.executor import LocalExecutor
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.experiments.campaigns.timings import knob_of, timings_within
+from outlast._internal.experiments.campaigns.tune import Boundary, Tolerance, boundary, pareto_front
+from outlast._internal.frontends.cli.experiments.tune import tune
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.systems.patroni.settings import illegal_timing, timing
 
 
 @pytest.mark.parametrize("true", [0.5, 19.0, 20.4, 47.0, 1000.0])

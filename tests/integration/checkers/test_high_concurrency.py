@@ -7,14 +7,14 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from outlast.checkers.base import worst
-from outlast.checkers.judge import judge
-from outlast.checkers.logs.total_queue import TotalQueue
-from outlast.history.formats.events import EventPairer
-from outlast.history.history import History
-from outlast.history.op import Outcome
-from outlast.history.sketch import sketch
-from outlast.testing.simulated_objects import concurrent_history
+from outlast._internal.results.checkers.base import worst
+from outlast._internal.results.checkers.judge import judge
+from outlast._internal.results.checkers.logs.total_queue import TotalQueue
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.testing.simulated_objects import concurrent_history
 
 
 @pytest.mark.parametrize(

@@ -11,18 +11,18 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from outlast.checkers.base import Finding
-from outlast.checkers.linearizable import search
-from outlast.checkers.linearizable.check import Linearizable
-from outlast.checkers.linearizable.models import MODELS, UNKNOWN, Call
-from outlast.clock import deadline_ns
-from outlast.history.formats.events import EventPairer
-from outlast.history.formats.jepsen_edn import read_jepsen_edn
-from outlast.history.history import History
-from outlast.history.op import Ops, Outcome
-from outlast.history.sketch import sketch
-from outlast.history.values import freeze
-from outlast.testing.simulated_history import register_history
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.results.checkers.base import Finding
+from outlast._internal.results.checkers.linearizable import search
+from outlast._internal.results.checkers.linearizable.check import Linearizable
+from outlast._internal.results.checkers.linearizable.models import MODELS, UNKNOWN, Call
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.formats.jepsen_edn import read_jepsen_edn
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Ops, Outcome
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.results.history.values import freeze
+from outlast._internal.testing.simulated_history import register_history
 
 CLEAN = int(os.environ.get("OUTLAST_CLEAN_HISTORIES", "150"))
 Op = tuple[Call, int, int | None]

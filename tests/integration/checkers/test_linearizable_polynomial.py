@@ -7,14 +7,14 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from outlast.checkers.base import Finding
-from outlast.checkers.linearizable.check import Linearizable
-from outlast.clock import deadline_ns
-from outlast.history.formats.events import EventPairer
-from outlast.history.history import History
-from outlast.history.op import Ops, Outcome
-from outlast.history.sketch import sketch
-from outlast.testing.simulated_history import distinct_history
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.results.checkers.base import Finding
+from outlast._internal.results.checkers.linearizable.check import Linearizable
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Ops, Outcome
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.testing.simulated_history import distinct_history
 
 
 def check(ops: Ops, model: str) -> Finding:

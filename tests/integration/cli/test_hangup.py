@@ -11,7 +11,7 @@ from waiting import until
 
 COMMAND = """
 import asyncio, pathlib, sys
-from outlast.cli.output import run_async
+from outlast._internal.frontends.cli.output import run_async
 
 async def work():
     try:

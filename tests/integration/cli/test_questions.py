@@ -11,9 +11,9 @@ import pytest
 from program import command, outlast
 from terminal import Talk
 
-from outlast.config import load_cluster, preset_names
-from outlast.config.writing import written
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import load_cluster, preset_names
+from outlast._internal.base.config.writing import written
+from outlast._internal.base.timeout_scaling import scaled
 
 pytestmark = pytest.mark.timeout(120)
 

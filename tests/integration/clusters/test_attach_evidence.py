@@ -16,12 +16,12 @@ from plain_servers import PlainServers, plain_servers
 from program import outlast, outlast_in_process
 from waiting import until
 
-from outlast import api
-from outlast.errors import ClusterError, UnavailableError
-from outlast.plugins._stack.subject import read_subject
-from outlast.plugins.attached.attachment import read_file
-from outlast.plugins.attached.guarded import ManagedCluster
-from outlast.plugins.attached.managers import PrimaryManager, WantedLeader
+from outlast._internal.assess.sources.subject import read_subject
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.frontends import api
+from outlast._internal.places.attached.attachment import read_file
+from outlast._internal.places.attached.guarded import ManagedCluster
+from outlast._internal.places.attached.managers import PrimaryManager, WantedLeader
 
 FILE = Path("shop.yaml")
 STREAMING = "SELECT 1 FROM pg_stat_replication WHERE state = 'streaming' AND replay_lsn IS NOT NULL"
@@ -62,7 +62,7 @@ def hung_receiver(servers: PlainServers) -> Iterator[None]:
     os.kill(pid, signal.SIGSTOP)
     try:
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr("outlast.plugins.attached._candidates.REPLAY_S", 1.0)
+            patch.setattr("outlast._internal.places.attached.candidates.REPLAY_S", 1.0)
             yield
     finally:
         os.kill(pid, signal.SIGCONT)

@@ -12,14 +12,14 @@ import pytest
 from plain_servers import PlainServers, plain_servers
 from program import outlast, outlast_in_process
 
-from outlast.config import to_document
-from outlast.plugins._stack.subject import read_subject
-from outlast.plugins.attached.attachment import read_file
-from outlast.plugins.attached.local_copy import PARAMETERS
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers.foreign_cluster import as_view, look
-from outlast.plugins.postgres.servers.timeline_marks import TIMELINE_TABLE, with_marked_timeline
-from outlast.plugins.postgres.servers.views import ServerView
+from outlast._internal.assess.sources.subject import read_subject
+from outlast._internal.base.config import to_document
+from outlast._internal.places.attached.attachment import read_file
+from outlast._internal.places.attached.local_copy import PARAMETERS
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers.foreign_cluster import as_view, look
+from outlast._internal.postgres.servers.timeline_marks import TIMELINE_TABLE, with_marked_timeline
+from outlast._internal.postgres.servers.views import ServerView
 
 WAL = "^pg_(current_wal|last_wal|last_xact|walfile|wal_lsn_diff|control_|is_wal_replay|stat_get_wal_receiver)"
 FILE = Path("shop.yaml")

@@ -12,15 +12,15 @@ import pytest
 from program import outlast_in_process
 from ruamel.yaml import YAML
 
-from outlast.config import load_cluster
-from outlast.errors import UnavailableError
-from outlast.plugins.compose.export.project import (
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.monitoring.compose_export.project import (
     SECRET_FILE,
     compose_project,
     exportable_systems,
     kept_passwords,
 )
-from outlast.plugins.monitoring.services import with_monitoring
+from outlast._internal.monitoring.services import with_monitoring
 
 BALANCED = "services=[{name: lb, kind: haproxy, port: 5000}]"
 
@@ -69,7 +69,7 @@ def test_the_exporter_finds_its_probes_among_the_files_of_the_project(cluster: s
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
     code = (
-        "from outlast.plugins.monitoring.exporter.main import ExporterConfig, Path, Sampler; import inspect\n"
+        "from outlast._internal.monitoring.exporter.main import ExporterConfig, Path, Sampler; import inspect\n"
         "sampler = Sampler(ExporterConfig.load(Path('../exporter.json')), Path())\n"
         "print(inspect.getfile(type(sampler._manager)))"
     )

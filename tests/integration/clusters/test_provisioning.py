@@ -11,11 +11,11 @@ import pytest
 from program import outlast_in_process
 from terminal import Talk
 
-from outlast.config import load_cluster
-from outlast.errors import UnavailableError
-from outlast.plugins.postgres.builds import provisioning
-from outlast.plugins.postgres.builds.install import installed
-from outlast.systems.registry import system
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres.builds import provisioning
+from outlast._internal.postgres.builds.install import installed
 
 MISSING = ("up", "streaming", "--set", "version=37")
 PRELOAD = "postgresql.parameters.shared_preload_libraries"
@@ -65,7 +65,7 @@ def test_only_the_flag_or_the_variable_allows_an_unattended_download(
 @pytest.mark.parametrize("need", ["tls=on", f"{PRELOAD}=pg_stat_statements"])
 async def test_what_the_bundled_build_lacks_is_fetched(need, asked_for, monkeypatch) -> None:
     bundled = tuple(build for build in installed() if build.source == "wheel")
-    monkeypatch.setattr("outlast.plugins.postgres.builds.install.installed", lambda _origin=None: bundled)
+    monkeypatch.setattr("outlast._internal.postgres.builds.install.installed", lambda _origin=None: bundled)
     monkeypatch.setenv("OUTLAST_FETCH", "yes")
     with pytest.raises(UnavailableError):
         await provisioning.provide_postgres(load_cluster("patroni", ["version=16", need]), print)

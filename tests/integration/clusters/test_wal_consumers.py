@@ -10,8 +10,8 @@ import pytest
 from plain_servers import PlainServers, plain_servers
 from waiting import until
 
-from outlast.plugins.postgres.servers.foreign_cluster import look
-from outlast.plugins.postgres.servers.views import standby_views
+from outlast._internal.postgres.servers.foreign_cluster import look
+from outlast._internal.postgres.servers.views import standby_views
 
 
 @pytest.fixture(scope="module")

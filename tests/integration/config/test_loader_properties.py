@@ -15,10 +15,17 @@ from hypothesis import strategies as st
 from ruamel.yaml import YAML
 
 import outlast
-from outlast.config import drill_names, load_any, load_cluster, load_drill, preset_names, to_document
-from outlast.config.document import parse_document
-from outlast.config.overrides import parse_override
-from outlast.errors import ConfigError
+from outlast._internal.base.config import (
+    drill_names,
+    load_any,
+    load_cluster,
+    load_drill,
+    preset_names,
+    to_document,
+)
+from outlast._internal.base.config.document import parse_document
+from outlast._internal.base.config.overrides import parse_override
+from outlast._internal.base.errors import ConfigError
 
 examples = settings(
     max_examples=int(os.environ.get("OUTLAST_EXAMPLES", "60")),

@@ -16,18 +16,18 @@ from typing import Any, cast
 
 import pytest
 
-from outlast.config import ClusterSpec, load_cluster
-from outlast.faults import journal
-from outlast.faults.base import Fault, Mechanism, with_defaults
-from outlast.faults.disk import disk_full
-from outlast.faults.registry import faults
-from outlast.faults.targets import resolve
-from outlast.hosts.base import Lab
-from outlast.hosts.certificates import HOST_PEM, POSTGRES_PEM, Authority
-from outlast.plugins._stack.faults import RunCommand
-from outlast.plugins._stack.service_faults import HostShutdown, ServiceStop
-from outlast.plugins.kubernetes._faults.base import KubernetesFault
-from outlast.testing.simulated_cluster import BALLAST, SimulatedCluster, Steps
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import Fault, Mechanism, with_defaults
+from outlast._internal.drill.faults.disk import disk_full
+from outlast._internal.drill.faults.registry import faults
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.hosts.certificates import HOST_PEM, POSTGRES_PEM, Authority
+from outlast._internal.places.as_written.running.faults import RunCommand
+from outlast._internal.places.as_written.running.service_faults import HostShutdown, ServiceStop
+from outlast._internal.places.kubernetes.faults.base import KubernetesFault
+from outlast._internal.testing.simulated_cluster import BALLAST, SimulatedCluster, Steps
 
 STEPS_MAX = 500
 # A user's command has nothing to undo.
@@ -88,9 +88,9 @@ def make_cluster(
     monkeypatch.setattr(asyncio, "sleep", sleep)
     monkeypatch.setattr(asyncio, "to_thread", to_thread)
     monkeypatch.setattr(disk_full, "_fill", lambda folder, _left: (folder / BALLAST).touch())
-    monkeypatch.setattr("outlast.plugins.postgres.backups.backups.backups", backups)
-    monkeypatch.setattr("outlast.plugins.postgres.backups.backups.back_up", step)
-    monkeypatch.setattr("outlast.plugins.postgres.backups.backups.archive_all", step)
+    monkeypatch.setattr("outlast._internal.postgres.backups.backups.backups", backups)
+    monkeypatch.setattr("outlast._internal.postgres.backups.backups.back_up", step)
+    monkeypatch.setattr("outlast._internal.postgres.backups.backups.archive_all", step)
 
     def make() -> SimulatedCluster:
         cluster = SimulatedCluster(spec, tmp_path / str(next(numbers)))

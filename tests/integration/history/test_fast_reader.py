@@ -15,13 +15,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from outlast.errors import HistoryError
-from outlast.history.formats import fast_events
-from outlast.history.formats.event_columns import EventColumns
-from outlast.history.formats.fast_events import Syntax, read_events, read_fast
-from outlast.history.formats.jepsen_edn import EDN
-from outlast.history.formats.json_history import JSON_EVENTS
-from outlast.history.op import Ops
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.formats import fast_events
+from outlast._internal.results.history.formats.event_columns import EventColumns
+from outlast._internal.results.history.formats.fast_events import Syntax, read_events, read_fast
+from outlast._internal.results.history.formats.jepsen_edn import EDN
+from outlast._internal.results.history.formats.json_history import JSON_EVENTS
+from outlast._internal.results.history.op import Ops
 
 NUMBERS = (0, 0, 1, 1, 2, 3, 10, -1, -42, 99_999_999, 100_000_000, 10**16, 2**31)
 NUMBERS += (4 * 10**18 - 1, 2**63, -(2**63))

@@ -16,12 +16,12 @@ import numpy as np
 import pytest
 from nanoarrow import c_array_stream
 
-from outlast.errors import HarnessError, HistoryError
-from outlast.history import reading, tail
-from outlast.history.op import NEVER, NONE, Outcome
-from outlast.history.reading import live_counts, read_ops
-from outlast.history.recorder import TAGS_MAX, Recorder
-from outlast.history.tail import OPS_FILE, TAIL_FILE, create_tail, open_tail
+from outlast._internal.base.errors import HarnessError, HistoryError
+from outlast._internal.results.history import reading, tail
+from outlast._internal.results.history.op import NEVER, NONE, Outcome
+from outlast._internal.results.history.reading import live_counts, read_ops
+from outlast._internal.results.history.recorder import TAGS_MAX, Recorder
+from outlast._internal.results.history.tail import OPS_FILE, TAIL_FILE, create_tail, open_tail
 
 
 def record(recorder: Recorder, ops: int, *, clients: int = 3, start_ns: int = 1000) -> None:
@@ -200,8 +200,8 @@ def test_a_full_disk_is_an_error_and_loses_nothing(tmp_path: Path) -> None:
 WRITER = """
 import os, sys, time
 from pathlib import Path
-from outlast.history.op import Outcome
-from outlast.history.recorder import Recorder
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.recorder import Recorder
 recorder = Recorder(Path(sys.argv[1]), clients=4, half_rows=256, heap_bytes=4096)
 f, ok = recorder.function("append"), recorder.tag(Outcome.OK, "n1", 1)
 for i in range(10**9):

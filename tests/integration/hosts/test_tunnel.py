@@ -12,9 +12,9 @@ from collections.abc import AsyncIterator
 import pytest
 from waiting import until_async
 
-from outlast.errors import HostError
-from outlast.hosts.attached.transport import MachineAccess
-from outlast.hosts.attached.tunnel import Tunnel
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.hosts.attached.transport import MachineAccess
+from outlast._internal.lab.hosts.attached.tunnel import Tunnel
 
 SIZE = 1 << 20
 

@@ -11,11 +11,11 @@ from pathlib import Path
 
 from waiting import until
 
-from outlast.plugins.kubernetes import janitor, janitor_process
+from outlast._internal.places.kubernetes import janitor, janitor_process
 
 OUTLAST = """
 import os, signal
-from outlast.plugins.kubernetes import janitor
+from outlast._internal.places.kubernetes import janitor
 
 def register(name):
     return janitor.register(name, ["sh", "-c", f"echo {name} >> undone"])

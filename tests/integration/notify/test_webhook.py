@@ -16,10 +16,10 @@ from unittest.mock import Mock
 import pytest
 from program import outlast_in_process
 
-from outlast.errors import ConfigError
-from outlast.notify import webhook
-from outlast.notify.webhook import TRIES, Receiver, Sender
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.notify import webhook
+from outlast._internal.drill.notify.webhook import TRIES, Receiver, Sender
 from raftlog.testing.ports import free_ports
 
 
@@ -152,8 +152,10 @@ def test_an_invalid_url_is_not_shown(url: str) -> None:
 
 
 def test_notify_shows_only_the_host_of_the_url(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("outlast.clusters.lookup.attach", Mock())
-    monkeypatch.setattr("outlast.cli.results.notify.notifying", lambda *_: nullcontext(Mock()))
+    monkeypatch.setattr("outlast._internal.lab.clusters.lookup.attach", Mock())
+    monkeypatch.setattr(
+        "outlast._internal.frontends.cli.results.notify.notifying", lambda *_: nullcontext(Mock())
+    )
     done = outlast_in_process("notify", "http://me:T0KEN@127.0.0.1:9/T0KEN?k=T0KEN", "--for", "0")
     assert done.out.split()[-1] == "127.0.0.1:9"
     assert "T0KEN" not in done.out + done.err

@@ -13,7 +13,7 @@ import pytest
 from aiokafka.record.default_records import DefaultRecordBatchBuilder
 from volatile_disk import Image, VolatileDisk, write_image
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.config import NodeConfig, load
 from raftlog.core.storage import NO_LIMIT
 from raftlog.core.types import Entry, EntryKind, SnapshotPoint

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from replicated_machines import ReplicatedMachines
 
-from outlast.plugins.kafka.wire import record_batch
+from outlast._internal.systems.kafka.wire import record_batch
 from raftlog.errors import CorruptError
 from raftlog.node.scrubber import scrub
 from raftlog.store import commands

@@ -13,14 +13,14 @@ from typing import Any, cast
 import pytest
 from waiting import for_s, until_async
 
-from outlast.clock import now_ns
-from outlast.errors import HostError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism
-from outlast.run.nemesis import Nemesis
-from outlast.run.plan import PlannedInjection
-from outlast.systems.base import Cluster
-from outlast.timeout_scaling import factor
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import factor
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, Mechanism
+from outlast._internal.drill.run.nemesis import Nemesis
+from outlast._internal.drill.run.plan import PlannedInjection
+from outlast._internal.lab.interfaces.base import Cluster
 
 SECOND_NS = int(factor() * NS_PER_S)
 """One second of test time, scaled for this machine."""
@@ -135,7 +135,7 @@ async def test_a_failover_gets_the_time_that_the_cluster_allows_also_beyond_the_
 
 
 async def test_a_fault_without_effect_is_recorded_as_ineffective(monkeypatch: Any) -> None:
-    monkeypatch.setattr("outlast.run.injections.EFFECT_TIMEOUT_S", 0.02)
+    monkeypatch.setattr("outlast._internal.drill.run.injections.EFFECT_TIMEOUT_S", 0.02)
     (record,) = (await run(Toy(bites=False))).records
     assert record.effective is False
 
@@ -146,7 +146,7 @@ async def test_a_fault_without_effect_is_recorded_as_ineffective(monkeypatch: An
 async def test_a_slow_shutdown_counts_only_if_it_ends_by_itself(
     exits, is_killed, effective, monkeypatch
 ) -> None:
-    monkeypatch.setattr("outlast.run.injections.EFFECT_TIMEOUT_S", 0.02)
+    monkeypatch.setattr("outlast._internal.drill.run.injections.EFFECT_TIMEOUT_S", 0.02)
 
     class Stop(Toy):
         name, probe_s = "process_stop", 0.01
@@ -163,7 +163,7 @@ async def test_a_slow_shutdown_counts_only_if_it_ends_by_itself(
 
 
 async def test_errors_in_injecting_probing_and_healing_are_recorded(monkeypatch: Any) -> None:
-    monkeypatch.setattr("outlast.run.injections.EFFECT_TIMEOUT_S", 0.02)
+    monkeypatch.setattr("outlast._internal.drill.run.injections.EFFECT_TIMEOUT_S", 0.02)
     (record,) = (await run(Toy("act"))).records
     assert record.effective is False
     assert "no such wire" in record.evidence
@@ -176,7 +176,7 @@ async def test_errors_in_injecting_probing_and_healing_are_recorded(monkeypatch:
 
 
 async def test_a_probe_cut_short_by_the_end_leaves_the_effect_unknown(monkeypatch: Any) -> None:
-    monkeypatch.setattr("outlast.run.injections.PROOF_GRACE_S", 0.02)
+    monkeypatch.setattr("outlast._internal.drill.run.injections.PROOF_GRACE_S", 0.02)
 
     class Slow(Toy):
         async def effective(self, cluster: Any, injection: Injection) -> Effect:
@@ -189,8 +189,8 @@ async def test_a_probe_cut_short_by_the_end_leaves_the_effect_unknown(monkeypatc
 
 
 async def test_a_fault_that_no_probe_confirmed_by_the_end_is_ineffective(monkeypatch: Any) -> None:
-    monkeypatch.setattr("outlast.run.injections.EFFECT_TIMEOUT_S", 60)
-    monkeypatch.setattr("outlast.run.injections.PROOF_GRACE_S", 0.02)
+    monkeypatch.setattr("outlast._internal.drill.run.injections.EFFECT_TIMEOUT_S", 60)
+    monkeypatch.setattr("outlast._internal.drill.run.injections.PROOF_GRACE_S", 0.02)
     (record,) = (await run(Toy(bites=False))).records
     assert record.effective is False
     assert record.evidence == "looked"
@@ -226,7 +226,7 @@ async def test_only_a_lab_gets_further_steps_while_it_is_unhealthy(system, injec
     async def view():
         return SimpleNamespace(missing="n1 has not started pgbouncer.service since it booted")
 
-    monkeypatch.setattr("outlast.run.nemesis._EXTERNAL_RECOVERY_S", 0.2)
+    monkeypatch.setattr("outlast._internal.drill.run.nemesis._EXTERNAL_RECOVERY_S", 0.2)
     cluster.view, cluster.spec = view, SimpleNamespace(sync="off", system=system)
     plan = (PlannedInjection(0.05, "toy", "n1", {}, 0.01, sequential=True),) * 3
     nemesis = Nemesis(cluster, plan, 1, print, lambda _name: toy)
@@ -273,7 +273,7 @@ async def test_a_sequential_fault_is_healed_before_the_next_however_slow_its_inj
     async def healthy(_cluster: Any) -> None:
         """A toy has no health to wait for."""
 
-    monkeypatch.setattr("outlast.run.nemesis._wait_until_healthy", healthy)
+    monkeypatch.setattr("outlast._internal.drill.run.nemesis._wait_until_healthy", healthy)
     toy, start = SlowToStop(), now_ns()
     plan = tuple(PlannedInjection(at_s, "toy", "n1", {}, 0.05, sequential=True) for at_s in (0.05, 0.1))
     nemesis = Nemesis(cast(Cluster, ToyCluster()), plan, 1, print, lambda _name: toy)

@@ -7,11 +7,11 @@ from typing import Any, cast
 
 from histories import s
 
-from outlast.clusters.observation import Observer
-from outlast.history.history import NodeObservation
-from outlast.plugins.postgres.soak.runner import OBSERVATIONS_A_NODE
-from outlast.plugins.postgres.soak.validation import Counts, Validation
-from outlast.systems.base import Cluster
+from outlast._internal.lab.clusters.observation import Observer
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.postgres.soak.runner import OBSERVATIONS_A_NODE
+from outlast._internal.postgres.soak.validation import Counts, Validation
+from outlast._internal.results.history.history import NodeObservation
 
 NODES = [f"pg-node-{number}" for number in range(1, 7)]
 

@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from outlast.cli.tools import _collect
-from outlast.errors import ConfigError, HostError
-from outlast.hosts.attached.transport import MachineAccess
-from outlast.plugins._stack.collect.output import collect_hosts
-from outlast.plugins._stack.directory import read_directory
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.deployment.collect.output import collect_hosts
+from outlast._internal.deployment.stack.directory import read_directory
+from outlast._internal.frontends.cli.tools import collect
+from outlast._internal.lab.hosts.attached.transport import MachineAccess
 
 pytestmark = pytest.mark.lab
 
@@ -204,6 +204,6 @@ def test_the_command_ends_with_how_to_assess_the_directory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(_collect, "MachineAccess", lambda *_, **__: host(tmp_path, 1))
-    result = CliRunner().invoke(_collect.collect, ["db1", "--out", "my copy"], catch_exceptions=False)
+    monkeypatch.setattr(collect, "MachineAccess", lambda *_, **__: host(tmp_path, 1))
+    result = CliRunner().invoke(collect.collect, ["db1", "--out", "my copy"], catch_exceptions=False)
     assert result.stdout.splitlines()[-1] == "test it with: outlast assess 'my copy'"

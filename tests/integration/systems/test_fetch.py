@@ -13,11 +13,11 @@ from pathlib import Path
 
 import pytest
 
-from outlast import extras
-from outlast.errors import ConfigError, UnavailableError
-from outlast.plugins.postgres.builds.conda_settings import conda_settings
-from outlast.plugins.postgres.builds.fetch import fetch, fetched
-from outlast.plugins.postgres.builds.install import NEEDED, fetched_folder, find, installed
+from outlast._internal.base import extras
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.postgres.builds.conda_settings import conda_settings
+from outlast._internal.postgres.builds.fetch import fetch, fetched
+from outlast._internal.postgres.builds.install import NEEDED, fetched_folder, find, installed
 
 PLACEHOLDER = "/opt/placeholder"
 

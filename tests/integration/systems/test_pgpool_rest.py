@@ -13,10 +13,10 @@ from hypothesis import settings
 from pool import FakePool
 from schemathesis import checks
 
-from outlast.plugins.pgpool.pcp import setting_values
-from outlast.plugins.pgpool.rest import balancer as acts
-from outlast.plugins.pgpool.rest.app import ALGORITHM, PREFIX, Login, make_app
-from outlast.plugins.pgpool.rest.balancer import Balancer
+from outlast._internal.systems.pgpool.pcp import setting_values
+from outlast._internal.systems.pgpool.rest import balancer as acts
+from outlast._internal.systems.pgpool.rest.app import ALGORITHM, PREFIX, Login, make_app
+from outlast._internal.systems.pgpool.rest.balancer import Balancer
 
 LOGIN = Login("admin", "open sesame", "s" * 48)
 

@@ -9,16 +9,16 @@ from pathlib import Path
 
 import pytest
 
-from outlast.checkers.availability.command import CommandEnded
-from outlast.checkers.availability.outage import Outage
-from outlast.checkers.base import Verdict
-from outlast.errors import ConfigError
-from outlast.history.history import History
-from outlast.history.op import Outcome
-from outlast.history.reading import read_ops
-from outlast.plugins.postgres.clients.own_program import ProgramWorker, environment
-from outlast.workloads import WORKLOADS, WorkerConfig
-from outlast.workloads.base import OwnProgram, with_defaults
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.workloads import WORKLOADS, WorkerConfig
+from outlast._internal.drill.workloads.base import OwnProgram, with_defaults
+from outlast._internal.postgres.clients.own_program import ProgramWorker, environment
+from outlast._internal.results.checkers.availability.command import CommandEnded
+from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.reading import read_ops
 
 DSN = "host=10.0.0.1,10.0.0.2 port=5432,5433 dbname=appdb user=app target_session_attrs=read-write"
 

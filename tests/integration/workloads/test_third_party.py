@@ -10,13 +10,13 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from outlast.history.op import Outcome
-from outlast.history.reading import read_ops
-from outlast.timeout_scaling import scaled
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.reading import read_ops
 
 PLUGIN = """
-from outlast.registry import Plugin
+from outlast._internal.base.registry import Plugin
 
 PLUGIN = Plugin(
     workloads={"lines": ".parts:Lines"},
@@ -26,11 +26,11 @@ PLUGIN = Plugin(
 PARTS = """
 import asyncio, itertools, os, signal
 import numpy as np
-from outlast.history.op import Outcome
-from outlast.workloads.base import Invocation
-from outlast.workloads.parameters import Parameter
-from outlast.workloads.protocol_client import ClientFactory, Reply
-from outlast.workloads.routed import RoutedWorkload
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.drill.workloads.base import Invocation
+from outlast._internal.drill.workloads.parameters import Parameter
+from outlast._internal.drill.workloads.protocol_client import ClientFactory, Reply
+from outlast._internal.drill.workloads.routed import RoutedWorkload
 
 class Lines(RoutedWorkload):
     name, route, checkers = "lines", "file-primary", ("lost_writes",)
@@ -88,8 +88,8 @@ def test_a_worker_and_the_final_read_use_another_package_s_client(
         "w", str(folder), str(tmp_path / "data"), 1, workload, params=params, transport="file"
     ).write(path)
 
-    run_module(tmp_path, "outlast.workloads.worker", path)
-    run_module(tmp_path, "outlast.workloads.read_back", path, out)
+    run_module(tmp_path, "outlast._internal.drill.workloads.worker", path)
+    run_module(tmp_path, "outlast._internal.drill.workloads.read_back", path, out)
 
     ops = read_ops(folder)
     written = [first, first + 1, first + 2]

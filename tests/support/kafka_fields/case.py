@@ -13,7 +13,7 @@ from kafka.net.compat import KafkaNetClient
 from kafka.protocol import admin, consumer, metadata, producer, sasl
 from kio.schema.errors import ErrorCode
 
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 from raftlog.kafka.apis import APIS
 from raftlog.testing.local_cluster import LocalCluster
 

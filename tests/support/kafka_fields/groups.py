@@ -14,7 +14,7 @@ from kafka_fields.group_members import (
     stable,
     subscription,
 )
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 
 STATIC = {"group_instance_id": "static"}
 

@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 from waiting import until
 
 from kubernetes.programs import BIN
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 
 T = TypeVar("T")
 Resource = dict[str, Any]

@@ -15,7 +15,7 @@ from waiting import until
 
 from kubernetes.cgroups import Cgroup
 from kubernetes.programs import SYSTEM_PATH
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
 
 _NAMESPACES = ["--net", "--mount", "--pid", "--uts", "--ipc", "--cgroup"]
 _ENVIRONMENT = {"PATH": SYSTEM_PATH, "HOME": "/run"}

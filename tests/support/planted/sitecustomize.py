@@ -2,6 +2,6 @@
 
 from pathlib import Path
 
-import outlast.faults
+import outlast._internal.drill.faults
 
-outlast.faults.__path__.append(str(Path(__file__).with_name("faults")))
+outlast._internal.drill.faults.__path__.append(str(Path(__file__).with_name("faults")))

@@ -14,11 +14,11 @@ import sqlalchemy
 from psycopg.conninfo import conninfo_to_dict
 
 import outlast
-from outlast.api.acked_writes import describe_missing, values_query
-from outlast.api.connection_info import ConnectionInfo
-from outlast.api.lab_cluster import OwnCluster
-from outlast.errors import ConfigError, OutlastError
-from outlast.systems.base import RouteView
+from outlast._internal.base.errors import ConfigError, OutlastError
+from outlast._internal.frontends.api.acked_writes import describe_missing, values_query
+from outlast._internal.frontends.api.connection_info import ConnectionInfo
+from outlast._internal.frontends.api.lab_cluster import OwnCluster
+from outlast._internal.lab.interfaces.base import RouteView
 
 THREE = ConnectionInfo(
     {"n1": ("127.0.0.1", 5001), "n2": ("127.0.0.1", 5002), "n3": ("127.0.0.1", 5003)},
@@ -105,7 +105,7 @@ def test_invalid_settings_are_rejected_without_leaking_a_password(
 def test_importing_outlast_imports_none_of_its_parts_and_the_name_cluster_is_always_callable() -> None:
     program = (
         "import sys, outlast; assert [m for m in sys.modules if m.startswith('outlast.')] == ['outlast.moved'];"
-        "import outlast.clusters.lifecycle; assert callable(outlast.cluster); assert outlast.Cluster;"
+        "import outlast._internal.lab.clusters.lifecycle; assert callable(outlast.cluster); assert outlast.Cluster;"
         "assert 'OwnCluster' in dir(outlast)"
     )
     subprocess.run([sys.executable, "-c", program], check=True)
@@ -136,7 +136,7 @@ def test_a_route_has_its_own_port_and_database(
     role: str, database: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     view = RouteView(f"pgbouncer-{role}", "pgbouncer", f"dbname={database}", 6432)
-    monkeypatch.setattr("outlast.api.lab_cluster.route_to", lambda *_: view)
+    monkeypatch.setattr("outlast._internal.frontends.api.lab_cluster.route_to", lambda *_: view)
     endpoints = replace(THREE, entry=(("127.0.0.1", 5000),))
     cluster = SimpleNamespace(running=None, spec=SimpleNamespace(database="appdb"), endpoints=endpoints)
     found = conninfo_to_dict(OwnCluster.route(cluster, "pgbouncer", role))

@@ -11,11 +11,11 @@ from unittest.mock import AsyncMock
 import pytest
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.api.base import ClusterHandle, Limits
-from outlast.api.dsn_cluster import DsnCluster
-from outlast.plugins.postgres.servers.failover_cost import ExpectedLoss
-from outlast.plugins.postgres.servers.foreign_cluster import HIDDEN, ForeignCluster, as_view
-from outlast.systems.base import NodeView, Role
+from outlast._internal.frontends.api.base import ClusterHandle, Limits
+from outlast._internal.frontends.api.dsn_cluster import DsnCluster
+from outlast._internal.lab.interfaces.base import NodeView, Role
+from outlast._internal.postgres.servers.failover_cost import ExpectedLoss
+from outlast._internal.postgres.servers.foreign_cluster import HIDDEN, ForeignCluster, as_view
 
 PRIMARY = NodeView("a:1", Role.PRIMARY, "a", 1, None, "running", True)
 STANDBY = NodeView("b:1", Role.STANDBY, "b", 1, None, "streaming", True)
@@ -70,7 +70,7 @@ def cluster_at(monkeypatch):
 @pytest.mark.parametrize("standby", [STANDBY, replace(STANDBY, lsn=5), UNTOLD])
 def test_a_hidden_lag_fails_the_lag_assertion(cluster_at, monkeypatch, standby) -> None:
     seen = look(replace(PRIMARY, lsn=9), standby, missing="")
-    monkeypatch.setattr("outlast.api.dsn_cluster.look", AsyncMock(return_value=seen))
+    monkeypatch.setattr("outlast._internal.frontends.api.dsn_cluster.look", AsyncMock(return_value=seen))
     with pytest.raises(AssertionError, match="pg_monitor"):
         cluster_at("host=a").assert_lag(0)
 
@@ -80,7 +80,7 @@ def test_a_standby_with_a_hidden_lag_passes_if_it_catches_up_in_time(cluster_at,
         look(replace(PRIMARY, lsn=lsn + 1), replace(STANDBY, lsn=lsn), UNTOLD, missing="")
         for lsn in range(1, 9)
     )
-    monkeypatch.setattr("outlast.api.dsn_cluster.look", AsyncMock(side_effect=samples))
+    monkeypatch.setattr("outlast._internal.frontends.api.dsn_cluster.look", AsyncMock(side_effect=samples))
     cluster_at("host=a").assert_lag()
 
 
@@ -109,7 +109,7 @@ def test_the_environment_and_a_service_come_before_the_defaults(cluster_at, monk
 @pytest.mark.parametrize(("stated", "schema"), [("options=-csearch_path=shop", "shop"), ("", "usual")])
 async def test_queries_keep_the_users_options(cluster_at, monkeypatch, stated, schema) -> None:
     connect = AsyncMock()
-    monkeypatch.setattr("outlast.api.base.open_connection", connect)
+    monkeypatch.setattr("outlast._internal.frontends.api.base.open_connection", connect)
     monkeypatch.setenv("PGOPTIONS", "-csearch_path=usual")
     await cluster_at(f"host=a {stated}")._connect()
     assert f"search_path={schema}" in connect.call_args.args[0]

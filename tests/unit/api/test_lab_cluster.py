@@ -4,10 +4,10 @@ import asyncio
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
-from outlast.api.base import Limits
-from outlast.api.lab_cluster import OwnCluster
-from outlast.clusters import operation
-from outlast.config import load_cluster
+from outlast._internal.base.config import load_cluster
+from outlast._internal.frontends.api.base import Limits
+from outlast._internal.frontends.api.lab_cluster import OwnCluster
+from outlast._internal.lab.clusters import operation
 
 
 def test_a_restart_waits_as_long_as_the_limits_state(monkeypatch):

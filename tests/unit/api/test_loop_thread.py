@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterator
 import pytest
 from waiting import for_s, forever, until_async
 
-from outlast.api.loop_thread import LoopThread
-from outlast.errors import ClusterError, HarnessError
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import ClusterError, HarnessError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.frontends.api.loop_thread import LoopThread
 
 
 @pytest.fixture

@@ -6,11 +6,11 @@ import itertools
 
 import pytest
 
-from outlast.config import ClusterSpec, check_targets, load_cluster
-from outlast.errors import ConfigError, UnavailableError
-from outlast.experiments.campaigns.chaos import RANDOM_NODE, SCENARIOS, TAIL_S, chaos_drill
-from outlast.faults.registry import faults
-from outlast.run.plan import make_plan
+from outlast._internal.base.config import ClusterSpec, check_targets, load_cluster
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.drill.faults.registry import faults
+from outlast._internal.drill.run.plan import make_plan
+from outlast._internal.experiments.campaigns.chaos import RANDOM_NODE, SCENARIOS, TAIL_S, chaos_drill
 
 CLUSTER = ClusterSpec(nodes=3, dcs=3, sync="on")
 CALM = ("health",)

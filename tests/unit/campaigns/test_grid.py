@@ -6,8 +6,8 @@ from collections import Counter
 
 import pytest
 
-from outlast.errors import ConfigError
-from outlast.experiments.campaigns.grid import grid
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.experiments.campaigns.grid import grid
 
 MILLIONS = ["patroni.ttl=20..1019", "patroni.primary_start_timeout=0..999", "sync=on,off"]
 

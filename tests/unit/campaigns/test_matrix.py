@@ -7,14 +7,21 @@ from pathlib import Path
 import pytest
 from reports import run_of
 
-from outlast.errors import ClusterError, HistoryError, HostError, OutlastError, TooBusyError, UnavailableError
-from outlast.experiments.campaigns import matrix as matrices
-from outlast.experiments.campaigns.matrix import MatrixPlan, figure_range, run_matrix, summarise
-from outlast.history.matrices import FILE, load_matrix, save_matrix
-from outlast.report.matrix import cell_columns
-from outlast.report.matrix_report import CellFigures, CellReport, FigureRange, MatrixReport
-from outlast.report.run_report import RunReport
-from outlast.run.request import RunRequest
+from outlast._internal.base.errors import (
+    ClusterError,
+    HistoryError,
+    HostError,
+    OutlastError,
+    TooBusyError,
+    UnavailableError,
+)
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.experiments.campaigns import matrix as matrices
+from outlast._internal.experiments.campaigns.matrix import MatrixPlan, figure_range, run_matrix, summarise
+from outlast._internal.results.history.matrices import FILE, load_matrix, save_matrix
+from outlast._internal.results.report.matrix import cell_columns
+from outlast._internal.results.report.matrix_report import CellFigures, CellReport, FigureRange, MatrixReport
+from outlast._internal.results.report.run_report import RunReport
 
 
 def run(outage_s: float, lost: int = 0, rejoin_s: float | None = 1.0) -> RunReport:

@@ -9,14 +9,14 @@ from pathlib import Path
 import pytest
 from histories import fault, ops, steady
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.cli.failure import tell
-from outlast.errors import ConfigError, UnavailableError, UnsuitableError
-from outlast.experiments.campaigns.executor import _crash, _document
-from outlast.experiments.campaigns.outcome import RunEnd, row
-from outlast.history.history import History
-from outlast.history.store import RunDocument, save_run
-from outlast.report.findings import finding_document
+from outlast._internal.base.errors import ConfigError, UnavailableError, UnsuitableError
+from outlast._internal.experiments.campaigns.executor import _crash, _document
+from outlast._internal.experiments.campaigns.outcome import RunEnd, row
+from outlast._internal.frontends.cli.failure import tell
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.store import RunDocument, save_run
+from outlast._internal.results.report.findings import finding_document
 
 ERROR = json.dumps({"error": {"kind": "cluster", "message": "no primary"}}).encode()
 

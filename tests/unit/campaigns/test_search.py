@@ -12,11 +12,11 @@ from typing import Any
 import pytest
 from reports import run_of
 
-from outlast.checkers.base import Verdict
-from outlast.config import TimelineEntry, WorkloadSpec, load_cluster, load_drill
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.experiments.campaigns.search import Explorer, FaultSpace, Schedule, ScheduleSearch
-from outlast.report.findings import CheckResult
+from outlast._internal.base.config import TimelineEntry, WorkloadSpec, load_cluster, load_drill
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.experiments.campaigns.search import Explorer, FaultSpace, Schedule, ScheduleSearch
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.report.findings import CheckResult
 
 SPACE = FaultSpace(
     load_cluster("patroni"),

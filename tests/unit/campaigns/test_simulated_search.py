@@ -12,16 +12,20 @@ from pathlib import Path
 import pytest
 from program import outlast_in_process
 
-from outlast.config import DrillSpec, TimelineEntry, load_cluster
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.experiments.simulated import search
-from outlast.experiments.simulated.batch import BATCH_JSON, RESULT_JSON, ScenarioError, run_batch
-from outlast.experiments.simulated.findings import findings, suspect_drill
-from outlast.experiments.simulated.scenarios import RandomScenario, ScenarioSpace, ScenarioStep
-from outlast.experiments.simulated.search import SearchLimits, SimulatedSearch, SimulatedSearchResult
-from outlast.history.assessment import FindingKind
-from outlast.systems.registry import system
-from outlast.systems.simulation import SimulatedRun, SimulationError
+from outlast._internal.base.config import DrillSpec, TimelineEntry, load_cluster
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.experiments.simulated import search
+from outlast._internal.experiments.simulated.batch import BATCH_JSON, RESULT_JSON, ScenarioError, run_batch
+from outlast._internal.experiments.simulated.findings import findings, suspect_drill
+from outlast._internal.experiments.simulated.scenarios import RandomScenario, ScenarioSpace, ScenarioStep
+from outlast._internal.experiments.simulated.search import (
+    SearchLimits,
+    SimulatedSearch,
+    SimulatedSearchResult,
+)
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.simulation import SimulatedRun, SimulationError
+from outlast._internal.results.history.assessment import FindingKind
 
 SPEC = load_cluster("patroni", ["ports={}", "profile=fast"])
 HEALTHY = SimulatedRun(

@@ -9,16 +9,16 @@ from pathlib import Path
 import pytest
 from program import outlast_in_process
 
-from outlast.config import load_cluster
-from outlast.experiments.simulated.batch import ShapeTally, simulation
-from outlast.experiments.simulated.effects import scenario_sentence
-from outlast.experiments.simulated.findings import ScenarioShape, suspect_drill
-from outlast.experiments.simulated.grouping import grouped
-from outlast.experiments.simulated.scenarios import RandomScenario, ScenarioSpace, ScenarioStep
-from outlast.experiments.simulated.search import SimulatedSearch, SimulatedSearchResult, Suspect
-from outlast.experiments.simulated.shrinking import SimulatedFinding
-from outlast.history.assessment import FindingKind
-from outlast.systems.simulation import SimulatedRun
+from outlast._internal.base.config import load_cluster
+from outlast._internal.experiments.simulated.batch import ShapeTally, simulation
+from outlast._internal.experiments.simulated.effects import scenario_sentence
+from outlast._internal.experiments.simulated.findings import ScenarioShape, suspect_drill
+from outlast._internal.experiments.simulated.grouping import grouped
+from outlast._internal.experiments.simulated.scenarios import RandomScenario, ScenarioSpace, ScenarioStep
+from outlast._internal.experiments.simulated.search import SimulatedSearch, SimulatedSearchResult, Suspect
+from outlast._internal.experiments.simulated.shrinking import SimulatedFinding
+from outlast._internal.lab.interfaces.simulation import SimulatedRun
+from outlast._internal.results.history.assessment import FindingKind
 
 SPEC = load_cluster("patroni", ["ports={}", "profile=fast"])
 SPACE = ScenarioSpace.without_faults(SPEC)

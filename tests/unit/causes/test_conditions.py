@@ -9,20 +9,20 @@ from dataclasses import replace
 import pytest
 from histories import Story, fault, refused, s, seen, steady
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.causes._settings import remedy_text, timer_s
-from outlast.checkers.causes.cause import Cause
-from outlast.checkers.causes.diagnosis import Diagnostician
-from outlast.config.loader import load_cluster
-from outlast.config.serialise import to_document
-from outlast.history._connections import ConnectionAttempt
-from outlast.history._rule_settings import RULE_SETTINGS
-from outlast.history.cluster_logs import LOG_RULES
-from outlast.history.history import FaultRecord, NodeObservation, Said
-from outlast.history.store import RunDocument
-from outlast.plugins.kubernetes._cloudnative.settings import stated_settings
-from outlast.run.cause_rules import diagnostician_for, rules_of
-from outlast.systems.registry import system_names
+from outlast._internal.base.config.loader import load_cluster
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.drill.run.cause_rules import diagnostician_for, rules_of
+from outlast._internal.lab.interfaces.registry import system_names
+from outlast._internal.places.kubernetes.cloudnative.settings import stated_settings
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.checkers.causes.diagnosis import Diagnostician
+from outlast._internal.results.checkers.causes.settings import remedy_text, timer_s
+from outlast._internal.results.history.cluster_logs import LOG_RULES
+from outlast._internal.results.history.connections import ConnectionAttempt
+from outlast._internal.results.history.history import FaultRecord, NodeObservation, Said
+from outlast._internal.results.history.rule_settings import RULE_SETTINGS
+from outlast._internal.results.history.store import RunDocument
 
 PROMOTED = seen(25, "n2", "primary", 2)
 CAME_BACK = seen(39.9, "n1", "primary", 1)

@@ -6,13 +6,13 @@ from dataclasses import replace
 import pytest
 from histories import Story, fault, refused, s, seen, steady
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.causes._consistency import explained_consistently
-from outlast.config import load_cluster, load_drill, to_document
-from outlast.history.history import Said
-from outlast.history.store import RunDocument
-from outlast.run.cause_rules import diagnostician_for, rules_of
-from outlast.systems.registry import system_names
+from outlast._internal.base.config import load_cluster, load_drill, to_document
+from outlast._internal.drill.run.cause_rules import diagnostician_for, rules_of
+from outlast._internal.lab.interfaces.registry import system_names
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.causes.consistency import explained_consistently
+from outlast._internal.results.history.history import Said
+from outlast._internal.results.history.store import RunDocument
 
 OUTAGE = Finding(
     "outage", Verdict.FAIL, "", 20.0, 5, evidence=(Evidence("", (), {"from_s": 20.0, "until_s": 40.0}),)

@@ -15,20 +15,20 @@ import pytest
 from histories import Story, fault, refused, s, seen, steady
 from rich.console import Console
 
-from outlast.checkers.availability.outage import Outage
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.causes.cause import Cause
-from outlast.checkers.causes.diagnosis import Diagnostician
-from outlast.checkers.causes.rules import CauseRule, LinePattern
-from outlast.history.history import History, Said
-from outlast.history.lateness import Lateness
-from outlast.history.store import RunDocument, load_run
-from outlast.report.html import write_page
-from outlast.report.junit import junit
-from outlast.report.terminal import print_run
-from outlast.run.cause_rules import diagnostician_for, explained_again, rules_of
-from outlast.run.conclude import RunResult, RunStart, judge_and_store
-from outlast.systems.registry import system_names
+from outlast._internal.drill.run.cause_rules import diagnostician_for, explained_again, rules_of
+from outlast._internal.drill.run.conclude import RunResult, RunStart, judge_and_store
+from outlast._internal.lab.interfaces.registry import system_names
+from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.checkers.causes.diagnosis import Diagnostician
+from outlast._internal.results.checkers.causes.rules import CauseRule, LinePattern
+from outlast._internal.results.history.history import History, Said
+from outlast._internal.results.history.lateness import Lateness
+from outlast._internal.results.history.store import RunDocument, load_run
+from outlast._internal.results.report.html import write_page
+from outlast._internal.results.report.junit import junit
+from outlast._internal.results.report.terminal import print_run
 
 DOCUMENT = RunDocument("d", "patroni", "fast", 1, "outlast drill d", "2026-01-02T03:04:05+00:00")
 DEMOTION = "INFO: demoting self because DCS is not accessible and I was a leader"

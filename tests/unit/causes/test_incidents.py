@@ -9,12 +9,12 @@ from typing import Any, cast
 import pytest
 from histories import Row, Story, s, seen
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.causes.cause import Cause
-from outlast.config.formats.yaml import parse_yaml
-from outlast.history.history import FaultRecord, Said
-from outlast.history.store import RunDocument
-from outlast.run.cause_rules import diagnostician_for
+from outlast._internal.base.config.formats.yaml import parse_yaml
+from outlast._internal.drill.run.cause_rules import diagnostician_for
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.history.history import FaultRecord, Said
+from outlast._internal.results.history.store import RunDocument
 
 INCIDENTS = cast(
     "dict[str, Any]", parse_yaml(Path(__file__).with_name("incidents.yaml").read_text("utf-8"))[0]

@@ -10,9 +10,9 @@ from typing import Any, cast
 import pytest
 
 import outlast
-from outlast.checkers.causes.rules import LinePattern
-from outlast.config.formats.yaml import parse_yaml
-from outlast.run.cause_rules import _read
+from outlast._internal.base.config.formats.yaml import parse_yaml
+from outlast._internal.drill.run.cause_rules import _read
+from outlast._internal.results.checkers.causes.rules import LinePattern
 
 SAMPLES = cast("dict[str, Any]", parse_yaml(Path(__file__).with_name("log_lines.yaml").read_text("utf-8"))[0])
 FILES = {path.parent.name: _read(path) for path in sorted(Path(outlast.__file__).parent.rglob("causes.yaml"))}

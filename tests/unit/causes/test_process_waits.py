@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.hosts.base import ProcessInfo
-from outlast.plugins.postgres.servers.process_watch import waits
+from outlast._internal.lab.hosts.base import ProcessInfo
+from outlast._internal.postgres.servers.process_watch import waits
 
 LOGICAL = "walsender postgres appdb 172.28.0.15(42346) START_REPLICATION"
 PHYSICAL = "walsender replicator 172.28.0.12(50112) streaming 0/1B1E910"

@@ -6,8 +6,8 @@ import re
 
 import pytest
 
-from outlast.checkers.causes._settings import risk_text
-from outlast.run.cause_rules import rules_of
+from outlast._internal.drill.run.cause_rules import rules_of
+from outlast._internal.results.checkers.causes.settings import risk_text
 
 SYSTEMS = ("patroni", "repmgr", "pgpool", "pg_auto_failover", "streaming", "etcd")
 CHANGE = r"(?i)\b(set \S+ to|raise|lower|turn on|enable|limit|rebuild|reseed|rewind|drop|remove|upgrade)\b"

@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 import outlast
-from outlast.config.document import read_document
-from outlast.run.cause_rules import _data
+from outlast._internal.base.config.document import read_document
+from outlast._internal.drill.run.cause_rules import _data
 
 
 @pytest.mark.parametrize(

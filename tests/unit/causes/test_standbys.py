@@ -12,19 +12,19 @@ import pytest
 from histories import Story, refused, s, seen, steady
 from rich.console import Console
 
-from outlast.checkers.availability.outage import Outage
-from outlast.checkers.causes.cause import Cause
-from outlast.config import load_cluster, load_drill
-from outlast.experiments.assess.experiment import Experiment
-from outlast.experiments.assess.outcome import _sighting
-from outlast.history.assessment import FindingKind
-from outlast.history.history import FaultRecord, History, Said
-from outlast.history.store import RunDocument, load_run
-from outlast.report.html import write_page
-from outlast.report.terminal import print_run
-from outlast.run.cause_rules import diagnostician_for
-from outlast.run.conclude import RunResult, RunStart, judge_and_store
-from outlast.systems.assessment import FailureMode
+from outlast._internal.assess.experiment import Experiment
+from outlast._internal.assess.outcome import _sighting
+from outlast._internal.base.config import load_cluster, load_drill
+from outlast._internal.drill.run.cause_rules import diagnostician_for
+from outlast._internal.drill.run.conclude import RunResult, RunStart, judge_and_store
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.history.assessment import FindingKind
+from outlast._internal.results.history.history import FaultRecord, History, Said
+from outlast._internal.results.history.store import RunDocument, load_run
+from outlast._internal.results.report.html import write_page
+from outlast._internal.results.report.terminal import print_run
 
 DOCUMENT = RunDocument("d", "patroni", "fast", 1, "outlast drill d", "2026-01-02T03:04:05+00:00")
 LOST_RACE = "INFO: following a different leader because i am not the healthiest node"

@@ -3,10 +3,10 @@
 import re
 from pathlib import Path
 
-from outlast.checkers.judge import MODELS
-from outlast.checkers.transactions.consistency import LEVELS, PROSCRIBED
-from outlast.checkers.transactions.glossary import meaning
-from outlast.history.formats import FORMATS
+from outlast._internal.results.checkers.judge import MODELS
+from outlast._internal.results.checkers.transactions.consistency import LEVELS, PROSCRIBED
+from outlast._internal.results.checkers.transactions.glossary import meaning
+from outlast._internal.results.history.formats import FORMATS
 
 DOCS = Path(__file__).parents[3] / "docs"
 

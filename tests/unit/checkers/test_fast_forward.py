@@ -7,16 +7,16 @@ from dataclasses import replace
 from histories import Story, fault, refused, steady
 from reports import run_of
 
-from outlast.checkers.availability.outage import Outage
-from outlast.checkers.availability.success_rate import Availability
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.durability.lost_writes import LostWrites
-from outlast.checkers.fast_forward import with_fast_forward
-from outlast.history.fast_forward import FAST_FORWARD, DetectionSkip
-from outlast.history.op import NEVER
-from outlast.report.findings import CheckResult
-from outlast.report.junit import junit
-from outlast.report.tap import tap
+from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.checkers.availability.success_rate import Availability
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.durability.lost_writes import LostWrites
+from outlast._internal.results.checkers.fast_forward import with_fast_forward
+from outlast._internal.results.history.fast_forward import FAST_FORWARD, DetectionSkip
+from outlast._internal.results.history.op import NEVER
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.junit import junit
+from outlast._internal.results.report.tap import tap
 
 FAILOVER = [*steady(0, 2), *refused(2, 5), *steady(5, 10, start=100)]
 

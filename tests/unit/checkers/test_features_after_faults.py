@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 from histories import Story, fault, steady
 
-from outlast.checkers.availability._still_works import StillWorks
-from outlast.config import stored_drill
-from outlast.history._features import FeatureKind, FeatureRecord, FeatureState
-from outlast.history.store import RunDocument, load_run, save_run
-from outlast.run.conclude import judge_again
+from outlast._internal.base.config import stored_drill
+from outlast._internal.drill.run.conclude import judge_again
+from outlast._internal.results.checkers.availability.still_works import StillWorks
+from outlast._internal.results.history.features import FeatureKind, FeatureRecord, FeatureState
+from outlast._internal.results.history.store import RunDocument, load_run, save_run
 
 RUN = Story(steady(0, 10), faults=[fault(3)]).history()
 SYNC = FeatureState(FeatureKind.SYNCHRONOUS, "sync", 2, "two confirm", "Name them.", 2, ("n1", "n2", "n3"))

@@ -7,10 +7,10 @@ import io
 import pytest
 
 import outlast
-from outlast.checkers.judge import MODELS
-from outlast.errors import HistoryError
-from outlast.history.exports.events import write_jepsen_edn
-from outlast.history.values import freeze, written
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.checkers.judge import MODELS
+from outlast._internal.results.history.exports.events import write_jepsen_edn
+from outlast._internal.results.history.values import freeze, written
 
 
 def history(*ops: str, process: str = "0") -> str:

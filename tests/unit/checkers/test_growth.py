@@ -10,9 +10,9 @@ import pytest
 from histories import Story, refused, s, seen, steady
 from scipy.stats import theilslopes
 
-from outlast.checkers.availability.growth import BLOCKS, MIB, Growth, Resource, trend
-from outlast.checkers.base import Finding, Verdict
-from outlast.history.history import TOOL, History, ResourceSample
+from outlast._internal.results.checkers.availability.growth import BLOCKS, MIB, Growth, Resource, trend
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.history.history import TOOL, History, ResourceSample
 
 Curve = Callable[[int], float]
 """A resource's usage as a function of the seconds since the run began."""

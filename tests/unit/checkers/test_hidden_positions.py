@@ -7,11 +7,11 @@ from dataclasses import replace
 import pytest
 from histories import Story, fault, s, seen, steady
 
-from outlast.checkers.availability.promotions import Promotions
-from outlast.checkers.availability.rejoin import Rejoin
-from outlast.checkers.base import Verdict
-from outlast.history.history import NO_POSITION, History
-from outlast.history.op import NEVER
+from outlast._internal.results.checkers.availability.promotions import Promotions
+from outlast._internal.results.checkers.availability.rejoin import Rejoin
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.history import NO_POSITION, History
+from outlast._internal.results.history.op import NEVER
 
 
 def history(*roles: tuple[float, str, str]) -> History:

@@ -2,13 +2,13 @@
 
 import pytest
 
-from outlast.checkers._programs.http_downtime import ServiceOutage
-from outlast.history._http import last_steady_ns
-from outlast.history._programs import ProgramRecord
-from outlast.history.history import FaultRecord, FinalRead, History
-from outlast.history.op import ABANDONED, Outcome
-from outlast.history.reading import read_recent
-from outlast.history.recorder import Recorder
+from outlast._internal.results.checkers.programs.http_downtime import ServiceOutage
+from outlast._internal.results.history.history import FaultRecord, FinalRead, History
+from outlast._internal.results.history.http import last_steady_ns
+from outlast._internal.results.history.op import ABANDONED, Outcome
+from outlast._internal.results.history.programs import ProgramRecord
+from outlast._internal.results.history.reading import read_recent
+from outlast._internal.results.history.recorder import Recorder
 
 ERRORS = {"e": "HTTP 500", "t": "timeout", "a": ABANDONED}
 BEFORE, DOWN = "." * 50, "e" * 50

@@ -8,14 +8,14 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from outlast.checkers.base import worst
-from outlast.checkers.judge import CONSISTENCIES, MODELS, judge
-from outlast.clock import deadline_ns
-from outlast.errors import ConfigError, HistoryError
-from outlast.history.documents import JSON
-from outlast.history.formats.jepsen_edn import read_jepsen_edn
-from outlast.history.history import History
-from outlast.history.sketch import sketch
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HistoryError
+from outlast._internal.results.checkers.base import worst
+from outlast._internal.results.checkers.judge import CONSISTENCIES, MODELS, judge
+from outlast._internal.results.history.formats.jepsen_edn import read_jepsen_edn
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.sketch import sketch
 
 
 def test_the_expected_models_and_consistency_levels_are_available() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 import outlast
-from outlast.errors import HistoryError
+from outlast._internal.base.errors import HistoryError
 
 ACKED = """
 0 [:send x [0 a]]

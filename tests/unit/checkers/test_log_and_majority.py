@@ -6,11 +6,15 @@ from dataclasses import replace
 
 import numpy as np
 
-from outlast.checkers.availability.quorum import NoMajority, WritableAgain, windows_without_majority
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.logs.log_order import LogOrder
-from outlast.history.history import FaultRecord, FinalRead, History, NodeContent
-from outlast.history.op import I16, I32, I64, NONE, U8, Ops, Outcome, event_positions
+from outlast._internal.results.checkers.availability.quorum import (
+    NoMajority,
+    WritableAgain,
+    windows_without_majority,
+)
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.logs.log_order import LogOrder
+from outlast._internal.results.history.history import FaultRecord, FinalRead, History, NodeContent
+from outlast._internal.results.history.op import I16, I32, I64, NONE, U8, Ops, Outcome, event_positions
 
 S = 1_000_000_000
 

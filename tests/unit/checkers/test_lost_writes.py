@@ -8,11 +8,11 @@ import numpy as np
 import pytest
 from histories import Row, Story, content, fault, s, steady
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.durability.lost_writes import LostWrites
-from outlast.history.history import NodeObservation
-from outlast.history.op import Outcome
-from outlast.plugins.postgres.workloads.soak_rows import INSERT
+from outlast._internal.postgres.workloads.soak_rows import INSERT
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.durability.lost_writes import LostWrites
+from outlast._internal.results.history.history import NodeObservation
+from outlast._internal.results.history.op import Outcome
 
 
 def test_a_write_with_an_unknown_outcome_may_be_present_or_absent() -> None:

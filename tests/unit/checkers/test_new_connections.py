@@ -8,18 +8,18 @@ from pathlib import Path
 import pytest
 from histories import Story, fault, refused, s, steady
 
-from outlast.checkers.availability.outage import Outage
-from outlast.checkers.base import Checker, Verdict
-from outlast.checkers.durability.lost_writes import LostWrites
-from outlast.experiments.campaigns.outcome import RunEnd, row
-from outlast.history._connections import ConnectionAttempt
-from outlast.history.history import FaultRecord, History
-from outlast.history.store import RunDocument, load_run, save_run
-from outlast.report.findings import finding_document
-from outlast.report.html.page import run_page
-from outlast.report.junit import junit
-from outlast.report.run_report import RunReport, run_report
-from outlast.report.summary import summarize
+from outlast._internal.experiments.campaigns.outcome import RunEnd, row
+from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.checkers.base import Checker, Verdict
+from outlast._internal.results.checkers.durability.lost_writes import LostWrites
+from outlast._internal.results.history.connections import ConnectionAttempt
+from outlast._internal.results.history.history import FaultRecord, History
+from outlast._internal.results.history.store import RunDocument, load_run, save_run
+from outlast._internal.results.report.findings import finding_document
+from outlast._internal.results.report.html.page import run_page
+from outlast._internal.results.report.junit import junit
+from outlast._internal.results.report.run_report import RunReport, run_report
+from outlast._internal.results.report.summary import summarize
 
 ERROR = "FATAL: <shutting down>"
 

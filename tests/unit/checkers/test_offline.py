@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import outlast
-from outlast.errors import ConfigError, HistoryError
+from outlast._internal.base.errors import ConfigError, HistoryError
 
 SOUND = "{:process 0, :type :invoke, :f :write, :value 1}\n{:process 0, :type :ok, :f :write, :value 1}\n"
 STALE = SOUND + "{:process 1, :type :invoke, :f :read}\n{:process 1, :type :ok, :f :read, :value 2}\n"

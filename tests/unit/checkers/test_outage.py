@@ -7,10 +7,10 @@ from dataclasses import replace
 import pytest
 from histories import Row, Story, fault, refused, s, seen, steady
 
-from outlast.checkers.availability.outage import Outage, availability, longest_gap
-from outlast.checkers.availability.promotions import Promotions
-from outlast.checkers.base import Verdict
-from outlast.history.op import ABORTED, UNSENT, Outcome
+from outlast._internal.results.checkers.availability.outage import Outage, availability, longest_gap
+from outlast._internal.results.checkers.availability.promotions import Promotions
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.op import ABORTED, UNSENT, Outcome
 
 
 def failover(**given: object) -> Story:

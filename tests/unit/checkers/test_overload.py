@@ -8,17 +8,17 @@ import numpy as np
 import pytest
 from histories import Story, fault, refused, s, steady
 
-from outlast.checkers.availability.outage import Outage
-from outlast.checkers.availability.rejoin import Rejoin
-from outlast.checkers.availability.unexpected_errors import ErrorsOutside
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.durability.lost_writes import LostWrites
-from outlast.checkers.durability.replicas_equal import ReplicasEqual
-from outlast.checkers.durability.split_brain import SplitBrain
-from outlast.checkers.overload import AsPlanned, excused, figures, too_busy
-from outlast.history.history import FaultRecord, History, NodeObservation
-from outlast.history.lateness import Lateness
-from outlast.history.op import UNSENT, Outcome
+from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.checkers.availability.rejoin import Rejoin
+from outlast._internal.results.checkers.availability.unexpected_errors import ErrorsOutside
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.durability.lost_writes import LostWrites
+from outlast._internal.results.checkers.durability.replicas_equal import ReplicasEqual
+from outlast._internal.results.checkers.durability.split_brain import SplitBrain
+from outlast._internal.results.checkers.overload import AsPlanned, excused, figures, too_busy
+from outlast._internal.results.history.history import FaultRecord, History, NodeObservation
+from outlast._internal.results.history.lateness import Lateness
+from outlast._internal.results.history.op import UNSENT, Outcome
 
 
 def watched(wanted: float, stolen: float = 0.0, *, quiet_until: float = -1.0) -> Lateness:

@@ -8,13 +8,13 @@ import numpy as np
 import pytest
 from histories import Row, Story, fault, refused, s, seen, steady
 
-from outlast.checkers.availability.outage import Outage
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.overload import TOO_BUSY, excused, outage_grace_s, unsent_share
-from outlast.history._connections import ConnectionAttempt
-from outlast.history.history import History
-from outlast.history.lateness import Lateness
-from outlast.history.op import UNSENT, Outcome
+from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.overload import TOO_BUSY, excused, outage_grace_s, unsent_share
+from outlast._internal.results.history.connections import ConnectionAttempt
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.lateness import Lateness
+from outlast._internal.results.history.op import UNSENT, Outcome
 
 FAIL, INVALID = Verdict.FAIL, Verdict.INVALID
 RUN = Story(steady(0, 40), faults=[fault(3)], end=40).history()
@@ -162,7 +162,7 @@ def test_promotions_are_weighed_against_the_fault_and_the_managers_timeouts(
 def test_a_timeout_is_excused_only_if_the_slowdown_exceeds_its_extension(
     monkeypatch: pytest.MonkeyPatch, factor: float, verdict: Verdict
 ) -> None:
-    monkeypatch.setattr("outlast.timeout_scaling.factor", lambda: factor)
+    monkeypatch.setattr("outlast._internal.base.timeout_scaling.factor", lambda: factor)
     assert judged(Finding("experiment", FAIL, "timed out"), busy(0.75)).verdict is verdict
 
 

@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 from histories import Row, Story, fault, refused, steady
 
-from outlast.checkers.availability.outage import Outage
-from outlast.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.checkers.base import Finding, Verdict
 
 Sent = tuple[int, int, Sequence[Row]]
 """A process, a partition, and the ops that the process sent to that partition."""

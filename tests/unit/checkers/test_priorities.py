@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from histories import Story, fault, seen
 
-from outlast.checkers.availability.priorities import Priorities
-from outlast.checkers.base import Verdict
-from outlast.history.history import NodeObservation
+from outlast._internal.results.checkers.availability.priorities import Priorities
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.history import NodeObservation
 
 RANKS = {"a": 100, "b": 90, "c": 80}
 START = (seen(4, "a", "primary", 1), seen(4, "b", "standby", 1), seen(4, "c", "standby", 1))

@@ -4,16 +4,16 @@ from dataclasses import replace
 
 import pytest
 
-from outlast.checkers._programs.downtime import ProgramOutage
-from outlast.checkers._programs.losses import ProgramLosses, SqlChecks
-from outlast.history._programs import IdComparison, Invariant, ProgramRecord
-from outlast.history.history import FaultRecord, FinalRead, History
-from outlast.history.sketch import sketch
-from outlast.plugins.postgres._application.commits import Ack, Transaction
-from outlast.plugins.postgres._application.recorded import with_commits
-from outlast.plugins.postgres._application.tables import Author, Written
-from outlast.plugins.postgres._application.watch import Measured
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.application.commits import Ack, Transaction
+from outlast._internal.postgres.application.recorded import with_commits
+from outlast._internal.postgres.application.tables import Author, Written
+from outlast._internal.postgres.application.watch import Measured
+from outlast._internal.results.checkers.programs.downtime import ProgramOutage
+from outlast._internal.results.checkers.programs.losses import ProgramLosses, SqlChecks
+from outlast._internal.results.history.history import FaultRecord, FinalRead, History
+from outlast._internal.results.history.programs import IdComparison, Invariant, ProgramRecord
+from outlast._internal.results.history.sketch import sketch
 
 
 def ns(seconds):

@@ -7,10 +7,10 @@ from dataclasses import replace
 import pytest
 from histories import ops
 
-from outlast.checkers.availability.rejoin import Rejoin, last_healing_ns, whole_again_s
-from outlast.checkers.base import Verdict
-from outlast.history.history import FaultRecord, History, NodeObservation
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.availability.rejoin import Rejoin, last_healing_ns, whole_again_s
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.history import FaultRecord, History, NodeObservation
 
 
 def seen(at_s: float, node: str, role: str, timeline: int, lsn: int = 0) -> NodeObservation:

@@ -6,10 +6,10 @@ from dataclasses import replace
 
 from histories import Row, Story, content, seen, steady
 
-from outlast.checkers.base import Verdict
-from outlast.checkers.durability.replicas_equal import ReplicasEqual
-from outlast.history.history import NO_TABLE
-from outlast.history.op import Outcome
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.checkers.durability.replicas_equal import ReplicasEqual
+from outlast._internal.results.history.history import NO_TABLE
+from outlast._internal.results.history.op import Outcome
 
 
 def test_equal_hashes_at_the_same_position_pass() -> None:

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 from skips import cannot_mark
 
-from outlast.checkers.judge import judge
-from outlast.clock import deadline_ns
-from outlast.history.formats import read_history
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.results.checkers.judge import judge
+from outlast._internal.results.history.formats import read_history
 
 
 def _samples() -> Path | None:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from histories import Row, Story, steady
 
-from outlast.checkers.base import Verdict
-from outlast.checkers.durability.split_brain import SplitBrain
-from outlast.history.op import Outcome
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.checkers.durability.split_brain import SplitBrain
+from outlast._internal.results.history.op import Outcome
 
 
 def test_a_clean_failover_is_not_split_brain() -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from histories import Row, Story
 
-from outlast.checkers.base import Verdict
-from outlast.checkers.durability.split_brain import SplitBrain
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.checkers.durability.split_brain import SplitBrain
 
 
 @pytest.mark.parametrize(

@@ -8,15 +8,15 @@ from types import SimpleNamespace
 import pytest
 from histories import Row, Story, fault, s, seen, steady
 
-from outlast.checkers.availability.promotions import LeaderChanges
-from outlast.checkers.availability.steady import Success, Throughput
-from outlast.checkers.base import Verdict
-from outlast.config import load_cluster
-from outlast.config.loader import stored_drill
-from outlast.history.history import History
-from outlast.history.op import Outcome
-from outlast.plugins.repmgr.settings import outage_model
-from outlast.run.prepare import cluster_checkers
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.drill.run.prepare import cluster_checkers
+from outlast._internal.results.checkers.availability.promotions import LeaderChanges
+from outlast._internal.results.checkers.availability.steady import Success, Throughput
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.systems.repmgr.settings import outage_model
 
 
 def struck(*, refused_at: float | None = None) -> History:

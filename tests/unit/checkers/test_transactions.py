@@ -12,10 +12,17 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from outlast.checkers.transactions.check import ListAppend, RwRegister
-from outlast.checkers.transactions.consistency import LEVELS, PROSCRIBED, implied_by, ruled_out, strongest
-from outlast.checkers.transactions.cycles import classify, find_cycles
-from outlast.checkers.transactions.graph import (
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.results.checkers.transactions.check import ListAppend, RwRegister
+from outlast._internal.results.checkers.transactions.consistency import (
+    LEVELS,
+    PROSCRIBED,
+    implied_by,
+    ruled_out,
+    strongest,
+)
+from outlast._internal.results.checkers.transactions.cycles import classify, find_cycles
+from outlast._internal.results.checkers.transactions.graph import (
     PROCESS,
     REALTIME,
     RW,
@@ -27,16 +34,15 @@ from outlast.checkers.transactions.graph import (
     add_process_order,
     add_real_time,
 )
-from outlast.checkers.transactions.list_append import AppendHistory
-from outlast.checkers.transactions.observed import Anomalies
-from outlast.checkers.transactions.rw_register import RegisterHistory
-from outlast.clock import deadline_ns
-from outlast.history.formats.events import EventPairer
-from outlast.history.history import History
-from outlast.history.op import NEVER, Ops, Outcome
-from outlast.history.sketch import sketch
-from outlast.history.txn import Txns, transactions
-from outlast.testing.simulated_history import list_append_history, serial_history
+from outlast._internal.results.checkers.transactions.list_append import AppendHistory
+from outlast._internal.results.checkers.transactions.observed import Anomalies
+from outlast._internal.results.checkers.transactions.rw_register import RegisterHistory
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import NEVER, Ops, Outcome
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.results.history.txn import Txns, transactions
+from outlast._internal.testing.simulated_history import list_append_history, serial_history
 
 CLEAN = int(os.environ.get("OUTLAST_CLEAN_HISTORIES", "150"))
 

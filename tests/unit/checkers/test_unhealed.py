@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.replicas_equal import ReplicasEqual
-from outlast.checkers.fault_effects import FaultEffects, unless_unhealed
-from outlast.history.history import FaultRecord, FinalRead, History
-from outlast.history.sketch import sketch
-from outlast.history.store import RunDocument
-from outlast.run.conclude import RunStart, judge_and_store
+from outlast._internal.drill.run.conclude import RunStart, judge_and_store
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.replicas_equal import ReplicasEqual
+from outlast._internal.results.checkers.fault_effects import FaultEffects, unless_unhealed
+from outlast._internal.results.history.history import FaultRecord, FinalRead, History
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.results.history.store import RunDocument
 
 S = 10**9
 STUCK = FaultRecord("net_partition", ("n2",), S, S, S, None, True, "NOT HEALED", healing_ns=10 * S)

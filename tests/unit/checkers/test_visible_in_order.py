@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.checkers.judge import judge
-from outlast.errors import HistoryError
-from outlast.history.history import History
-from outlast.history.sketch import sketch
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.checkers.judge import judge
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.sketch import sketch
 
 CONCURRENT = "0 invoke read\n1 does write 1\n2 does write 2\n0 ok read {seen}"
 

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from outlast.cli.lab.followed_logs import FollowedFile, FollowedLogs
-from outlast.cli.main import ALIASES, COMMANDS, outlast_command
-from outlast.clusters.operation import set_paused
-from outlast.errors import UnavailableError
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.frontends.cli.lab.followed_logs import FollowedFile, FollowedLogs
+from outlast._internal.frontends.cli.main import ALIASES, COMMANDS, outlast_command
+from outlast._internal.lab.clusters.operation import set_paused
 
 
 @pytest.mark.parametrize(("alias", "name"), ALIASES.items())
@@ -62,7 +62,9 @@ def test_following_logs_switches_to_the_servers_new_log_file(
     """As with logging_collector, which begins a new file: that one is read from its start."""
     now = {"postgresql": tmp_path / "first"}
     now["postgresql"].write_text("before\n")
-    monkeypatch.setattr("outlast.cli.lab.followed_logs.log_files", lambda _cluster, _node: now)
+    monkeypatch.setattr(
+        "outlast._internal.frontends.cli.lab.followed_logs.log_files", lambda _cluster, _node: now
+    )
     cluster: Any = SimpleNamespace()
     logs = FollowedLogs(cluster, ["n1"])
     logs.begin()

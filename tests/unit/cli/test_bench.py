@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from outlast.cli.main import run
-from outlast.cli.tools import bench
+from outlast._internal.frontends.cli.main import run
+from outlast._internal.frontends.cli.tools import bench
 
 
 def test_without_a_checkout_a_bench_is_refused_with_a_hint(

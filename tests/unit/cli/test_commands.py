@@ -12,8 +12,8 @@ import click
 import pytest
 from program import outlast_in_process
 
-from outlast.cli.main import COMMANDS, outlast_command
-from outlast.clusters import lookup
+from outlast._internal.frontends.cli.main import COMMANDS, outlast_command
+from outlast._internal.lab.clusters import lookup
 
 
 @pytest.mark.parametrize("name", COMMANDS)
@@ -24,7 +24,9 @@ def test_every_command_of_the_table_is_in_its_module(name: str) -> None:
 
 def test_every_command_of_a_module_is_in_the_table() -> None:
     for module in set(COMMANDS.values()):
-        names = {command.name for command in import_module(f"outlast.cli.{module}").COMMANDS}
+        names = {
+            command.name for command in import_module(f"outlast._internal.frontends.cli.{module}").COMMANDS
+        }
         assert names == {name for name, place in COMMANDS.items() if place == module}
 
 
@@ -41,7 +43,8 @@ LIBRARIES = {"numpy", "nanoarrow", "arro3", "psycopg", "pydantic", "scipy", "pat
     ],
 )
 def test_a_command_imports_no_library_that_it_does_not_need(words: list[str], unneeded: set[str]) -> None:
-    code = f"import sys; from outlast.cli.main import run; run({words}); print({unneeded} & set(sys.modules))"
+    code = f"import sys; from outlast._internal.frontends.cli.main import run; run({words}); "
+    code += f"print({unneeded} & set(sys.modules))"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout.splitlines()[-1] == "set()"
 
@@ -53,8 +56,8 @@ def test_psql_connects_to_an_attached_cluster_as_the_chosen_user(
     psql, environment = AsyncMock(return_value=0), AsyncMock(return_value={"PGUSER": "monitor"})
     monkeypatch.setattr(lookup, "open_lab", lambda *_: SimpleNamespace(name="staging"))
     monkeypatch.setattr(lookup, "is_attached", lambda _name: True)
-    monkeypatch.setattr("outlast.plugins.attached.environment.opened_environment", environment)
-    monkeypatch.setattr("outlast.cli.lab.psql.newest_psql", lambda **_: "psql")
-    monkeypatch.setattr("outlast.cli.lab.psql._run", psql)
+    monkeypatch.setattr("outlast._internal.places.attached.environment.opened_environment", environment)
+    monkeypatch.setattr("outlast._internal.frontends.cli.lab.psql.newest_psql", lambda **_: "psql")
+    monkeypatch.setattr("outlast._internal.frontends.cli.lab.psql._run", psql)
     assert outlast_in_process("psql", *options).code == 0
     assert psql.call_args.args[0]["PGUSER"] == user

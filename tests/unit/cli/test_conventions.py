@@ -9,14 +9,14 @@ from pathlib import Path
 import click
 import pytest
 
-from outlast.cli.conventions import _NAMED, Name
-from outlast.cli.examples import EXAMPLES
-from outlast.cli.help_text import HelpContext
-from outlast.cli.main import COMMANDS, outlast_command, run
-from outlast.cli.options import RunOptions
-from outlast.cli.output import MANNER
-from outlast.errors import ConfigError
-from outlast.faults.registry import fault
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.frontends.cli.conventions import _NAMED, Name
+from outlast._internal.frontends.cli.examples import EXAMPLES
+from outlast._internal.frontends.cli.help_text import HelpContext
+from outlast._internal.frontends.cli.main import COMMANDS, outlast_command, run
+from outlast._internal.frontends.cli.options import RunOptions
+from outlast._internal.frontends.cli.output import MANNER
 
 
 @pytest.fixture(autouse=True)

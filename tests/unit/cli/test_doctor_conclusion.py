@@ -3,8 +3,8 @@
 import pytest
 from program import outlast_in_process
 
-from outlast.cli.tools import doctor
-from outlast.clusters.diagnosis import CheckState, Diagnosis
+from outlast._internal.frontends.cli.tools import doctor
+from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
 
 
 @pytest.mark.parametrize(

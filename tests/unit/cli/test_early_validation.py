@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from outlast.cli.failure import USAGE
-from outlast.cli.main import run
-from outlast.config import drill_names, load_drill, preset_names
-from outlast.hosts.state import labs_folder
-from outlast.run.prepare import plan_drill
+from outlast._internal.base.config import drill_names, load_drill, preset_names
+from outlast._internal.drill.run.prepare import plan_drill
+from outlast._internal.frontends.cli.failure import USAGE
+from outlast._internal.frontends.cli.main import run
+from outlast._internal.lab.hosts.state import labs_folder
 
 DRILL = "duration: 3s\nworkload: {append: {}}\n"
 

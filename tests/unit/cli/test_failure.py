@@ -8,8 +8,8 @@ from pathlib import Path
 import click
 import pytest
 
-from outlast.cli.lab.psql import psql
-from outlast.cli.main import COMMANDS, run
+from outlast._internal.frontends.cli.lab.psql import psql
+from outlast._internal.frontends.cli.main import COMMANDS, run
 
 FIELDS = {"kind", "message", "file", "key", "line", "hint"}
 

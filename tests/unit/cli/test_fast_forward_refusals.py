@@ -6,11 +6,11 @@ import pytest
 from program import outlast_in_process
 
 import outlast
-from outlast.config import load_cluster
-from outlast.errors import ConfigError
-from outlast.faults.fast_forward import unavailable_reason
-from outlast.faults.registry import fault
-from outlast.hosts.state import labs_folder
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.fast_forward import unavailable_reason
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.lab.hosts.state import labs_folder
 
 
 @pytest.mark.parametrize(

@@ -11,11 +11,11 @@ from histories import ops, steady
 from program import outlast_in_process
 
 import outlast
-from outlast.history.assessment_store import save_assessment
-from outlast.history.history import History
-from outlast.history.store import RunDocument, save_run
-from outlast.hosts.state import runs_folder
-from outlast.run.lookup import find_run, run_reference
+from outlast._internal.drill.run.lookup import find_run, run_reference
+from outlast._internal.lab.hosts.state import runs_folder
+from outlast._internal.results.history.assessment_store import save_assessment
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.store import RunDocument, save_run
 
 COMMANDS = [("report",), ("check",), ("shrink",), ("export", "run", "--format", "jepsen-edn")]
 

@@ -7,7 +7,7 @@ import shlex
 from program import outlast
 from usage import check_command
 
-from outlast.cli.tools.learn import lessons
+from outlast._internal.frontends.cli.tools.learn import lessons
 
 
 def test_each_lesson_has_valid_commands_and_a_correct_answer() -> None:

@@ -12,14 +12,14 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from outlast.cli.console import Watcher
-from outlast.cli.lab.live_view import Watched, sparkline, watch
-from outlast.clock import now_ns
-from outlast.config import load_cluster
-from outlast.faults import journal
-from outlast.faults.base import Injection
-from outlast.history.live import FILE, Live
-from outlast.systems.base import ClusterView, NodeView, Role
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config import load_cluster
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import Injection
+from outlast._internal.frontends.cli.console import Watcher
+from outlast._internal.frontends.cli.lab.live_view import Watched, sparkline, watch
+from outlast._internal.lab.interfaces.base import ClusterView, NodeView, Role
+from outlast._internal.results.history.live import FILE, Live
 
 NODE = NodeView("n1", Role.PRIMARY, "10.0.0.1", 5432, None, "running", True, timeline=1)
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from outlast.cli.lab.node_lines import node_rows
-from outlast.systems.base import NodeView, Role
+from outlast._internal.frontends.cli.lab.node_lines import node_rows
+from outlast._internal.lab.interfaces.base import NodeView, Role
 
 PRIMARY = NodeView("n1", Role.PRIMARY, "10.0.0.1", 5432, None, "running", True, timeline=1)
 STANDBY = NodeView(

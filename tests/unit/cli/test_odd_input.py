@@ -15,16 +15,16 @@ from pathlib import Path
 import pytest
 
 import raftlog.cli
-from outlast.cli.failure import OUR_FAULT, USAGE
-from outlast.cli.main import READER_GONE, run
-from outlast.cli.operate import balancers
-from outlast.clusters import cluster_checks
-from outlast.clusters.lifecycle import pinned_ports
-from outlast.config import load_cluster
-from outlast.errors import UnavailableError
-from outlast.hosts.agent.lab import remove_tree
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.systems.base import ClusterView, NodeView, Role
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.frontends.cli.failure import OUR_FAULT, USAGE
+from outlast._internal.frontends.cli.main import READER_GONE, run
+from outlast._internal.frontends.cli.operate import balancers
+from outlast._internal.lab.clusters import cluster_checks
+from outlast._internal.lab.clusters.lifecycle import pinned_ports
+from outlast._internal.lab.hosts.agent.lab import remove_tree
+from outlast._internal.lab.interfaces.base import ClusterView, NodeView, Role
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
 from raftlog.testing.ports import free_ports
 
 LONG = "x" * 5000
@@ -130,7 +130,8 @@ def test_a_pinned_port_in_use_is_refused_before_anything_is_made() -> None:
     ],
 )
 def test_closed_standard_streams_give_a_clean_exit(line: str, code: int, tmp_path: Path) -> None:
-    script = f"set -o pipefail; outlast() {{ '{sys.executable}' -m outlast.cli.main \"$@\"; }}; {line}"
+    program = f"'{sys.executable}' -m outlast._internal.frontends.cli.main"
+    script = f'set -o pipefail; outlast() {{ {program} "$@"; }}; {line}'
     done = subprocess.run(
         ["bash", "-c", script],
         capture_output=True,

@@ -9,9 +9,9 @@ from unittest.mock import AsyncMock
 import pytest
 from program import outlast_in_process
 
-from outlast.cli.failure import USAGE
-from outlast.cli.main import run
-from outlast.clusters import lookup
+from outlast._internal.frontends.cli.failure import USAGE
+from outlast._internal.frontends.cli.main import run
+from outlast._internal.lab.clusters import lookup
 
 
 @pytest.mark.parametrize(
@@ -40,7 +40,7 @@ def test_an_option_that_would_have_no_effect_is_refused(
 
 def test_up_starts_a_compose_file(monkeypatch: pytest.MonkeyPatch) -> None:
     start = AsyncMock()
-    monkeypatch.setattr("outlast.cli.lab.up._up_project", start)
+    monkeypatch.setattr("outlast._internal.frontends.cli.lab.up._up_project", start)
     assert run(["up", "--compose", "c.yml"]) == 0
     start.assert_awaited_once_with(Path("c.yml"), None, False)
 
@@ -50,7 +50,7 @@ def test_the_argument_of_up_overrides_a_default_cluster_file(
     arguments: list[str], system: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     start = AsyncMock()
-    monkeypatch.setattr("outlast.cli.lab.up._up_all", start)
+    monkeypatch.setattr("outlast._internal.frontends.cli.lab.up._up_all", start)
     monkeypatch.setenv("OUTLAST_UP_CONFIG", "etcd")
     assert run(["up", *arguments]) == 0
     assert [spec.system for spec in start.call_args.args[0]] == [system]
@@ -64,7 +64,7 @@ def test_the_command_line_decides_which_labs_are_removed(
     variable: str, value: str, option: str, removed: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     take_down = AsyncMock(return_value=SimpleNamespace(lab="", removed=(), residue=()))
-    monkeypatch.setattr("outlast.cli.lab.down.take_down", take_down)
+    monkeypatch.setattr("outlast._internal.frontends.cli.lab.down.take_down", take_down)
     monkeypatch.setattr(lookup, "labs", lambda: ("a", "b"))
     monkeypatch.setattr(lookup, "the_lab", lambda name: name)
     monkeypatch.setenv(variable, value)

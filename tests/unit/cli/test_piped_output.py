@@ -10,10 +10,10 @@ from assessments import failing_assessment
 from pages import partition_history
 from program import outlast, outlast_in_process
 
-from outlast.cli.console import DataConsole, table
-from outlast.cli.tools.listing import KINDS
-from outlast.history.assessment_store import save_assessment
-from outlast.history.store import RunDocument, save_run
+from outlast._internal.frontends.cli.console import DataConsole, table
+from outlast._internal.frontends.cli.tools.listing import KINDS
+from outlast._internal.results.history.assessment_store import save_assessment
+from outlast._internal.results.history.store import RunDocument, save_run
 
 
 def padded(text: str) -> list[str]:

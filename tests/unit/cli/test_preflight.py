@@ -8,22 +8,22 @@ from pathlib import Path
 import pytest
 from program import outlast_in_process
 
-from outlast.clusters import lifecycle
-from outlast.clusters.capability_stub import PlannedLab, unstarted
-from outlast.config import drill_suites, load_cluster, load_drill
-from outlast.config.writing import written_drill
-from outlast.errors import ConfigError
-from outlast.experiments.campaigns.chaos import SCENARIOS, chaos_drill
-from outlast.experiments.suites.suite import load_suite
-from outlast.faults.base import with_defaults
-from outlast.faults.registry import faults
-from outlast.hosts import abilities
-from outlast.plugins.postgres.routes.haproxy import HaproxyService
-from outlast.plugins.postgres.routes.pgbouncer import PgbouncerService
-from outlast.report.html.write import write_html
-from outlast.routes.registry import with_route
-from outlast.run.prepare import plan_drill
-from outlast.run.timeline_fit import check_timeline_fits
+from outlast._internal.base.config import drill_suites, load_cluster, load_drill
+from outlast._internal.base.config.writing import written_drill
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.base import with_defaults
+from outlast._internal.drill.faults.registry import faults
+from outlast._internal.drill.run.prepare import plan_drill
+from outlast._internal.drill.run.timeline_fit import check_timeline_fits
+from outlast._internal.experiments.campaigns.chaos import SCENARIOS, chaos_drill
+from outlast._internal.experiments.suites.suite import load_suite
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.clusters.capability_stub import PlannedLab, unstarted
+from outlast._internal.lab.hosts import abilities
+from outlast._internal.lab.routes.registry import with_route
+from outlast._internal.postgres.routes.haproxy import HaproxyService
+from outlast._internal.postgres.routes.pgbouncer import PgbouncerService
+from outlast._internal.results.report.html.write import write_html
 
 USAGE = 64
 KILL = "fault: process_kill, on:"

@@ -11,7 +11,7 @@ import pytest
 from ruamel.yaml import YAML
 
 import outlast
-from outlast.cli.tools.schemas import schema
+from outlast._internal.frontends.cli.tools.schemas import schema
 
 PACKAGE = Path(outlast.__file__).parent
 EXAMPLES = Path(__file__).parents[3] / "examples"

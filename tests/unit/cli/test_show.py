@@ -9,17 +9,17 @@ import pytest
 from tests.support.program import outlast_in_process as outlast
 from tests.support.usage import check_command
 
-from outlast.checkers.definition import LIMITS
-from outlast.cli.main import COMMANDS, COMMON, FIRST_STEPS
-from outlast.cli.tools.description_text import as_text
-from outlast.cli.tools.show import SHOWABLE
-from outlast.clusters.capability_stub import unstarted
-from outlast.config import SYMBOLIC_TARGETS, load_cluster
-from outlast.faults.registry import faults
-from outlast.faults.target_validation import _symbolic
-from outlast.faults.valid_targets import SYMBOLIC, valid_targets
-from outlast.run.load import CLIENT_HOST
-from outlast.workloads import WORKLOADS
+from outlast._internal.base.config import SYMBOLIC_TARGETS, load_cluster
+from outlast._internal.drill.faults.registry import faults
+from outlast._internal.drill.faults.target_validation import _symbolic
+from outlast._internal.drill.faults.valid_targets import SYMBOLIC, valid_targets
+from outlast._internal.drill.run.load import CLIENT_HOST
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.frontends.cli.main import COMMANDS, COMMON, FIRST_STEPS
+from outlast._internal.frontends.cli.tools.description_text import as_text
+from outlast._internal.frontends.cli.tools.show import SHOWABLE
+from outlast._internal.lab.clusters.capability_stub import unstarted
+from outlast._internal.results.checkers.definition import LIMITS
 
 
 def test_help_starts_with_the_first_steps_and_names_every_command() -> None:

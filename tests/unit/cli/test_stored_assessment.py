@@ -8,10 +8,10 @@ import pytest
 from assessments import failing_assessment
 from program import outlast_in_process
 
-from outlast.clusters import lookup
-from outlast.history.assessment_store import FILE, in_use, load_assessment, save_assessment
-from outlast.hosts.state import new_run_folder
-from outlast.report.assessment import document, html, junit
+from outlast._internal.assess.report import document, html, junit
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.state import new_run_folder
+from outlast._internal.results.history.assessment_store import FILE, in_use, load_assessment, save_assessment
 
 
 @pytest.fixture

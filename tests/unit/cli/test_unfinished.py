@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from histories import ops, steady
 
-from outlast.cli.main import run
-from outlast.history.history import History
-from outlast.history.store import RunDocument, save_run
+from outlast._internal.frontends.cli.main import run
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.store import RunDocument, save_run
 
 LIVE = {
     "run": "r1",

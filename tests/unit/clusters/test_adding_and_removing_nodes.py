@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.clusters.operation import next_name
-from outlast.config import ClusterSpec, NodeSpec, load_cluster
-from outlast.config.cluster import with_node, without_node
+from outlast._internal.base.config import ClusterSpec, NodeSpec, load_cluster
+from outlast._internal.base.config.cluster import with_node, without_node
+from outlast._internal.lab.clusters.operation import next_name
 
 
 def test_the_next_node_takes_the_next_number() -> None:

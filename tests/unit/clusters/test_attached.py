@@ -12,21 +12,27 @@ from types import SimpleNamespace
 
 import pytest
 
-from outlast.clusters import lookup
-from outlast.config import to_document
-from outlast.errors import AbortedError, ClusterError, ConfigError, HostError, UnavailableError
-from outlast.hosts.attached.lab import AttachedLab
-from outlast.plugins.attached.attachment import attach, read_file, write_file
-from outlast.plugins.attached.discovery import _reachable_api, discover
-from outlast.plugins.attached.environment import environment
-from outlast.plugins.attached.guarded import attached_cluster
-from outlast.plugins.attached.managers import ListedMember
-from outlast.plugins.attached.safety_limits import check_alerts
-from outlast.plugins.attached.spec import ATTACHED_NAME, GRANTS, AbortWhen, AttachedNode, AttachedSpec
-from outlast.plugins.attached.sync_mode import read_sync
-from outlast.plugins.patroni.attachment import PatroniManager
-from outlast.plugins.postgres.servers.remote_probe import servers_of
-from outlast.systems import safety
+from outlast._internal.base.config import to_document
+from outlast._internal.base.errors import AbortedError, ClusterError, ConfigError, HostError, UnavailableError
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.attached.lab import AttachedLab
+from outlast._internal.lab.interfaces import safety
+from outlast._internal.places.attached.attachment import attach, read_file, write_file
+from outlast._internal.places.attached.discovery import _reachable_api, discover
+from outlast._internal.places.attached.environment import environment
+from outlast._internal.places.attached.guarded import attached_cluster
+from outlast._internal.places.attached.managers import ListedMember
+from outlast._internal.places.attached.safety_limits import check_alerts
+from outlast._internal.places.attached.spec import (
+    ATTACHED_NAME,
+    GRANTS,
+    AbortWhen,
+    AttachedNode,
+    AttachedSpec,
+)
+from outlast._internal.places.attached.sync_mode import read_sync
+from outlast._internal.postgres.servers.remote_probe import servers_of
+from outlast._internal.systems.patroni.attachment import PatroniManager
 
 SPEC = AttachedSpec(
     name="staging",

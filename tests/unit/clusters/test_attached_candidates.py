@@ -8,16 +8,16 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from outlast.plugins._deployment.facts.model import ObservedHost
-from outlast.plugins._deployment.facts.problem import FactProblem
-from outlast.plugins.attached import _candidates
-from outlast.plugins.attached._candidates import FailoverCandidates, NoCandidateError, find_candidates
-from outlast.plugins.attached._failover_checks import examine_failover
-from outlast.plugins.attached._host_facts import NodeHosts
-from outlast.plugins.attached.faults.guard import GuardedFault
-from outlast.plugins.attached.spec import AttachedNode
-from outlast.plugins.patroni.attachment import PatroniManager
-from outlast.systems.http import Answer
+from outlast._internal.deployment.facts.model import ObservedHost
+from outlast._internal.deployment.facts.problem import FactProblem
+from outlast._internal.lab.interfaces.http import Answer
+from outlast._internal.places.attached import candidates
+from outlast._internal.places.attached.candidates import FailoverCandidates, NoCandidateError, find_candidates
+from outlast._internal.places.attached.failover_checks import examine_failover
+from outlast._internal.places.attached.faults.guard import GuardedFault
+from outlast._internal.places.attached.host_facts import NodeHosts
+from outlast._internal.places.attached.spec import AttachedNode
+from outlast._internal.systems.patroni.attachment import PatroniManager
 
 NODES = [AttachedNode(name=name, host=name, api=f"http://{name}") for name in "abc"]
 VIEW = Mock(primary="a", paused=False, nodes=[SimpleNamespace(name=name, healthy=True) for name in "abc"])
@@ -51,7 +51,7 @@ def _every_standby_replays(monkeypatch: pytest.MonkeyPatch) -> None:
     async def replays(_cluster: object, _primary: str, name: str, found: FailoverCandidates) -> None:
         found.proven.append(name)
 
-    monkeypatch.setattr(_candidates, "_test", replays)
+    monkeypatch.setattr(candidates, "_test", replays)
 
 
 def cluster_of(mode: object, *roles: dict[str, str]) -> Any:

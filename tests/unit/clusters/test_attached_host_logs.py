@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from outlast.hosts.attached import remote_agent
-from outlast.plugins.attached._host_logs import _file_lines, _journal_lines, _store
+from outlast._internal.lab.hosts.attached import remote_agent
+from outlast._internal.places.attached.host_logs import _file_lines, _journal_lines, _store
 
 NOON_S = datetime(2026, 3, 1, 12, tzinfo=UTC).timestamp()
 

@@ -8,10 +8,9 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from outlast.errors import HostError
-from outlast.hosts.attached.transport import MachineAccess
-from outlast.plugins._deployment.facts.checks import problems_of
-from outlast.plugins._deployment.facts.model import (
+from outlast._internal.base.errors import HostError
+from outlast._internal.deployment.facts.checks import problems_of
+from outlast._internal.deployment.facts.model import (
     ClusterFacts,
     ConnectionFact,
     DisabledRoute,
@@ -23,14 +22,15 @@ from outlast.plugins._deployment.facts.model import (
     UnitFact,
     WatchdogFact,
 )
-from outlast.plugins._deployment.facts.services import LiveHost
-from outlast.plugins.attached import _host_facts
-from outlast.plugins.attached._failover_obstacles import obstacles
-from outlast.plugins.attached._host_facts import NodeHosts, observe_nodes
-from outlast.plugins.attached._watchdog_resets import reset_warnings
-from outlast.plugins.attached.faults import guard
-from outlast.plugins.attached.spec import AttachedNode
-from outlast.plugins.patroni.attachment import PatroniAttachment
+from outlast._internal.deployment.facts.services import LiveHost
+from outlast._internal.lab.hosts.attached.transport import MachineAccess
+from outlast._internal.places.attached import host_facts
+from outlast._internal.places.attached.failover_obstacles import obstacles
+from outlast._internal.places.attached.faults import guard
+from outlast._internal.places.attached.host_facts import NodeHosts, observe_nodes
+from outlast._internal.places.attached.spec import AttachedNode
+from outlast._internal.places.attached.watchdog_resets import reset_warnings
+from outlast._internal.systems.patroni.attachment import PatroniAttachment
 
 
 def host(name: str, programs: Sequence[str] = ("postgres", "patroni"), **facts: Any) -> ObservedHost:
@@ -85,8 +85,8 @@ class ScriptedMachines:
         self.pids = {"systemd": [1], "patroni of /own": [21]}
         self.surveyed: list[str] = []
         self.observed: list[LiveHost] = []
-        monkeypatch.setattr(_host_facts, "survey", self._survey)
-        monkeypatch.setattr(_host_facts, "observe", self._observe)
+        monkeypatch.setattr(host_facts, "survey", self._survey)
+        monkeypatch.setattr(host_facts, "observe", self._observe)
 
     async def facts(self, node: str) -> Mock:
         if node not in self.networks:

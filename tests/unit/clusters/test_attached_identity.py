@@ -13,15 +13,15 @@ from typing import Any
 import pytest
 import trustme
 
-from outlast.errors import ClusterError, ConfigError
-from outlast.hosts.attached import remote_agent
-from outlast.plugins.attached.api_tls import ApiTls
-from outlast.plugins.attached.attachment import read_file
-from outlast.plugins.attached.discovery import discover
-from outlast.plugins.attached.identity import IdentityCheck, WrongTargetError
-from outlast.plugins.attached.managers import ListedMember
-from outlast.plugins.attached.scopes import matching_scopes
-from outlast.plugins.patroni.attachment import PatroniManager
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.lab.hosts.attached import remote_agent
+from outlast._internal.places.attached.api_tls import ApiTls
+from outlast._internal.places.attached.attachment import read_file
+from outlast._internal.places.attached.discovery import discover
+from outlast._internal.places.attached.identity import IdentityCheck, WrongTargetError
+from outlast._internal.places.attached.managers import ListedMember
+from outlast._internal.places.attached.scopes import matching_scopes
+from outlast._internal.systems.patroni.attachment import PatroniManager
 
 MEMBERS = [
     ListedMember("a", "db1", 5432, True, scope="default/0", system_id="1", slot="slot_1"),

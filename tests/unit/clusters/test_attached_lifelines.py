@@ -4,16 +4,16 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from outlast.hosts.attached._network_use import (
+from outlast._internal.lab.hosts.attached.network_use import (
     MountedFilesystem,
     NetworkUse,
     NextHop,
     OpenSocket,
     SocketOwner,
 )
-from outlast.net._flows import Flow
-from outlast.plugins.attached.faults import _lifelines
-from outlast.plugins.attached.faults._lifelines import LifelineError, find_lifelines, flows_of
+from outlast._internal.lab.net.flows import Flow
+from outlast._internal.places.attached.faults import lifelines as _lifelines
+from outlast._internal.places.attached.faults.lifelines import LifelineError, find_lifelines, flows_of
 
 OWN, PEER, SERVER, LAPTOP = "192.0.2.1", "192.0.2.2", "192.0.2.3", "198.51.100.1"
 PARTITION = [Flow(remote=(PEER,))]

@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 from pydantic import ValidationError
 
-from outlast.errors import ConfigError, HostError
-from outlast.hosts.attached.transport import MachineAccess
-from outlast.plugins.attached._ssh import secrets
-from outlast.plugins.attached._ssh.discovery import hosts_in
-from outlast.plugins.attached.api_tls import ApiTls
-from outlast.plugins.attached.attachment import read_file, write_file
-from outlast.plugins.attached.spec import OBSERVED, AttachedHost, AttachedNode, AttachedSpec
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.lab.hosts.attached.transport import MachineAccess
+from outlast._internal.places.attached.api_tls import ApiTls
+from outlast._internal.places.attached.attachment import read_file, write_file
+from outlast._internal.places.attached.spec import OBSERVED, AttachedHost, AttachedNode, AttachedSpec
+from outlast._internal.places.attached.ssh import secrets
+from outlast._internal.places.attached.ssh.discovery import hosts_in
 
 HOST = AttachedHost(name="db1", via="ssh://db1", units={"postgres": "", "patroni": "patroni@15-main"})
 SPEC = AttachedSpec(name="staging", nodes=(AttachedNode(name="db1", host="db1"),), hosts=(HOST,))

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from outlast.config.loader import stored_drill
-from outlast.plugins.attached._refusals import RefusalKind, drill_refusal
-from outlast.plugins.attached.spec import AttachedSpec
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.places.attached.refusals import RefusalKind, drill_refusal
+from outlast._internal.places.attached.spec import AttachedSpec
 
 NODES = ("db1", "db2", "db3")
 HOSTS = [

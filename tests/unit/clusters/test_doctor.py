@@ -7,15 +7,15 @@ from typing import Any
 
 import pytest
 
-from outlast.clusters import cluster_checks, machine_checks
-from outlast.clusters.cluster_checks import examine
-from outlast.clusters.diagnosis import CheckState, Diagnosis, is_well
-from outlast.config import load_cluster
-from outlast.config.cluster import ServiceSpec
-from outlast.plugins.monitoring.doctor import dashboards
-from outlast.plugins.monitoring.services import with_monitoring
-from outlast.plugins.postgres import doctor
-from outlast.systems.base import ClusterView, NodeView, Role
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.cluster import ServiceSpec
+from outlast._internal.lab.clusters import cluster_checks, machine_checks
+from outlast._internal.lab.clusters.cluster_checks import examine
+from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis, is_well
+from outlast._internal.lab.interfaces.base import ClusterView, NodeView, Role
+from outlast._internal.monitoring.doctor import dashboards
+from outlast._internal.monitoring.services import with_monitoring
+from outlast._internal.postgres import doctor
 
 
 def node(name: str, role: Role, *, lsn: int | None = 1, state: str = "running") -> NodeView:

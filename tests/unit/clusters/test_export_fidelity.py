@@ -9,10 +9,14 @@ import pytest
 from program import outlast_in_process
 from ruamel.yaml import YAML
 
-from outlast.clusters.exports import config_files, config_omissions
-from outlast.config import ClusterSpec, load_cluster
-from outlast.errors import ConfigError, UnavailableError
-from outlast.plugins.compose.export.project import ExportedProject, exportable_systems, project_of
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.lab.clusters.exports import config_files, config_omissions
+from outlast._internal.monitoring.compose_export.project import (
+    ExportedProject,
+    exportable_systems,
+    project_of,
+)
 
 HERE = Path("project")
 CHANGES = (

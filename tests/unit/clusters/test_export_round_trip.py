@@ -9,16 +9,16 @@ from pathlib import Path
 
 import pytest
 
-from outlast.clusters.exports import config_files, config_omissions
-from outlast.config import ClusterSpec, load_cluster
-from outlast.plugins.compose.export.parts import POSTGRES_MAJOR
-from outlast.plugins.compose.export.project import exportable_systems, project_of
-from outlast.plugins.patroni import settings as patroni
-from outlast.plugins.pg_auto_failover import settings as pg_auto_failover
-from outlast.plugins.pgpool import settings as pgpool
-from outlast.plugins.postgres.importers.importing import import_files
-from outlast.plugins.postgres.importers.this_machine import ThisMachine
-from outlast.plugins.postgres.servers.settings import hba_lines, server_parameters
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.lab.clusters.exports import config_files, config_omissions
+from outlast._internal.monitoring.compose_export.parts import POSTGRES_MAJOR
+from outlast._internal.monitoring.compose_export.project import exportable_systems, project_of
+from outlast._internal.postgres.servers.settings import hba_lines, server_parameters
+from outlast._internal.systems.patroni import settings as patroni
+from outlast._internal.systems.pg_auto_failover import settings as pg_auto_failover
+from outlast._internal.systems.pgpool import settings as pgpool
+from outlast._internal.translate.importing import import_files
+from outlast._internal.translate.this_machine import ThisMachine
 
 SEEDS = range(8)
 PARAMETERS = {

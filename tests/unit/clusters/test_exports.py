@@ -7,17 +7,17 @@ from pathlib import Path
 
 import pytest
 
-from outlast.clusters.exports import config_files
-from outlast.config import ClusterSpec, load_cluster
-from outlast.errors import UnavailableError
-from outlast.plugins.patroni import settings as patroni
-from outlast.plugins.pgpool import settings as pgpool
-from outlast.plugins.postgres.importers.importing import import_files
-from outlast.plugins.postgres.importers.this_machine import ThisMachine
-from outlast.plugins.postgres.routes.haproxy import config_text
-from outlast.plugins.postgres.routes.pgbouncer import pgbouncer_config
-from outlast.plugins.postgres.servers.settings import hba_lines, server_parameters
-from outlast.systems.base import Role
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.clusters.exports import config_files
+from outlast._internal.lab.interfaces.base import Role
+from outlast._internal.postgres.routes.haproxy import config_text
+from outlast._internal.postgres.routes.pgbouncer import pgbouncer_config
+from outlast._internal.postgres.servers.settings import hba_lines, server_parameters
+from outlast._internal.systems.patroni import settings as patroni
+from outlast._internal.systems.pgpool import settings as pgpool
+from outlast._internal.translate.importing import import_files
+from outlast._internal.translate.this_machine import ThisMachine
 
 BALANCED = "services=[{name: haproxy, kind: haproxy}, {name: pgbouncer, kind: pgbouncer}]"
 CLUSTERS = {

@@ -7,12 +7,12 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from outlast.plugins.postgres.servers import foreign_cluster
-from outlast.plugins.postgres.servers.failover_cost import failovers
-from outlast.plugins.postgres.servers.foreign_cluster import describe
-from outlast.plugins.postgres.servers.inspection import SeenSlot, SeenStandby, Survey
-from outlast.plugins.postgres.servers.remote_probe import ServerSighting
-from outlast.plugins.postgres.servers.views import ServerView
+from outlast._internal.postgres.servers import foreign_cluster
+from outlast._internal.postgres.servers.failover_cost import failovers
+from outlast._internal.postgres.servers.foreign_cluster import describe
+from outlast._internal.postgres.servers.inspection import SeenSlot, SeenStandby, Survey
+from outlast._internal.postgres.servers.remote_probe import ServerSighting
+from outlast._internal.postgres.servers.views import ServerView
 
 MIB = 1024**2
 

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from outlast import extras
-from outlast.clusters.diagnosis import CheckState
-from outlast.clusters.installation import former_folders, optional_parts
-from outlast.clusters.machine_checks import CHECKS
+from outlast._internal.base import extras
+from outlast._internal.lab.clusters.diagnosis import CheckState
+from outlast._internal.lab.clusters.installation import former_folders, optional_parts
+from outlast._internal.lab.clusters.machine_checks import CHECKS
 
 
 def test_old_folders_are_named_with_a_command_that_lists_their_runs(

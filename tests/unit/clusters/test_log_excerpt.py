@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from outlast.clusters.early_exit import excerpt
+from outlast._internal.lab.clusters.early_exit import excerpt
 
 USAGE = [f"  --flag-{number}" for number in range(20)]
 

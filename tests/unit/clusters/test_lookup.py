@@ -6,9 +6,9 @@ import json
 
 import pytest
 
-from outlast.clusters import lookup
-from outlast.errors import ConfigError
-from outlast.hosts.agent.lab import STATE_NAME
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.agent.lab import STATE_NAME
 
 
 def record_lab(name: str, *, released: bool) -> None:

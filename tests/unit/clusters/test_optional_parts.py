@@ -12,23 +12,23 @@ from typing import Any
 
 import pytest
 
-from outlast.clusters import machine_checks
-from outlast.clusters.cluster_checks import examinations
-from outlast.clusters.diagnosis import CheckState
-from outlast.clusters.exports import config_files
-from outlast.clusters.versions import versions
-from outlast.config import ClusterSpec, load_cluster
-from outlast.errors import UnavailableError
-from outlast.former_name import own_versions
-from outlast.plugins.compose.export.project import compose_project
-from outlast.plugins.monitoring.exporter.probes import SystemProbes, probes_of
-from outlast.plugins.monitoring.jobs import jobs
-from outlast.run.cause_rules import _files_of, rules_of
-from outlast.run.differences import rendered_cluster
-from outlast.systems.registry import SYSTEMS
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.former_name import own_versions
+from outlast._internal.drill.run.cause_rules import _files_of, rules_of
+from outlast._internal.drill.run.differences import rendered_cluster
+from outlast._internal.lab.clusters import machine_checks
+from outlast._internal.lab.clusters.cluster_checks import examinations
+from outlast._internal.lab.clusters.diagnosis import CheckState
+from outlast._internal.lab.clusters.exports import config_files
+from outlast._internal.lab.clusters.versions import versions
+from outlast._internal.lab.interfaces.registry import SYSTEMS
+from outlast._internal.monitoring.compose_export.project import compose_project
+from outlast._internal.monitoring.exporter.probes import SystemProbes, probes_of
+from outlast._internal.monitoring.jobs import jobs
 
 SOURCE = """
-from outlast.systems.members import MemberCluster, MemberSystem
+from outlast._internal.lab.interfaces.members import MemberCluster, MemberSystem
 
 class Store(MemberSystem):
     name = "store"

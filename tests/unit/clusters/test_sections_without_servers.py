@@ -2,8 +2,8 @@
 
 import pytest
 
-from outlast.clusters.spec_refusal import ignored_section, spec_refusal
-from outlast.config import load_cluster
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.clusters.spec_refusal import ignored_section, spec_refusal
 
 
 @pytest.mark.parametrize("setting", ["postgresql.parameters.work_mem=1MB", "pgbouncer.pool_mode=session"])

@@ -7,9 +7,10 @@ from typing import Any
 
 import pytest
 
-from outlast.config import BalancerCluster, load_balancers, load_cluster
-from outlast.config.loader import load_clusters
-from outlast.errors import ConfigError
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.loader import load_clusters
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.systems.pgpool.balancer_file import BalancerCluster, load_balancers
 
 
 def balancer(name: str, subnet: str, first_port: int, replicas: int) -> dict[str, Any]:

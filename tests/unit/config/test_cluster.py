@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from outlast.config import ClusterSpec, NodeSpec, load_cluster
-from outlast.errors import ConfigError
+from outlast._internal.base.config import ClusterSpec, NodeSpec, load_cluster
+from outlast._internal.base.errors import ConfigError
 
 
 def load(folder: Path, text: str) -> ClusterSpec:

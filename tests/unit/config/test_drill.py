@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from outlast.config import (
+from outlast._internal.base.config import (
     ClientsSpec,
     ClusterNeeds,
     ClusterSpec,
@@ -14,7 +14,7 @@ from outlast.config import (
     load_cluster,
     load_drill,
 )
-from outlast.errors import ConfigError
+from outlast._internal.base.errors import ConfigError
 
 
 def load(folder: Path, text: str) -> DrillSpec:

@@ -4,12 +4,13 @@ from pathlib import Path
 
 import pytest
 
-from outlast.config import load_cluster, load_drill, load_env_file
-from outlast.config.document import parse_document, read_document, read_text
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.faults.base import Param
-from outlast.units import parse_duration_s
+from outlast._internal.base.config import load_cluster, load_drill
+from outlast._internal.base.config.document import parse_document, read_document, read_text
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.units import parse_duration_s
+from outlast._internal.drill.faults.base import Param
+from outlast._internal.systems.pg_auto_failover.envfile import load_env_file
 
 ENCODINGS = ["utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"]
 

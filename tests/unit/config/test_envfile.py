@@ -6,9 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from outlast.config import EnvSettings, load_cluster, load_env_file
-from outlast.config.formats.env import parse_env
-from outlast.errors import ConfigError
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.formats.env import parse_env
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.systems.pg_auto_failover.envfile import EnvSettings, load_env_file
 
 PROFILE = """\
 # the test profile

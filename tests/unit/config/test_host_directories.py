@@ -7,14 +7,14 @@ import pytest
 from program import outlast_in_process
 from sound_files import write
 
-from outlast.clusters.capability_stub import unstarted
-from outlast.config import load_cluster
-from outlast.faults.registry import fault
-from outlast.history._lab_differences import described
-from outlast.plugins._deployment.formats.units import command, load_unit
-from outlast.plugins._stack.guest.seal import breaches
-from outlast.plugins._stack.section import facts_of
-from outlast.systems.registry import system
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.lab_differences import described
+from outlast._internal.deployment.formats.units import command, load_unit
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.lab.clusters.capability_stub import unstarted
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.as_written.guest.seal import breaches
+from outlast._internal.places.as_written.section import facts_of
 
 EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
 STACKS = Path(__file__).parents[2] / "support/stacks"

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from outlast.config import (
+from outlast._internal.base.config import (
     ClusterSpec,
     DrillSpec,
     load_any,
@@ -12,8 +12,8 @@ from outlast.config import (
     load_drill,
     split_overrides,
 )
-from outlast.config.overrides import parse_override
-from outlast.errors import ConfigError
+from outlast._internal.base.config.overrides import parse_override
+from outlast._internal.base.errors import ConfigError
 
 
 def test_a_spec_without_a_name_is_named_after_its_file(tmp_path: Path):

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from outlast.config import load_cluster, preset_names
-from outlast.errors import ConfigError
+from outlast._internal.base.config import load_cluster, preset_names
+from outlast._internal.base.errors import ConfigError
 
 
 @pytest.mark.parametrize("preset", preset_names())

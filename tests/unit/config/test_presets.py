@@ -2,8 +2,7 @@
 
 import pytest
 
-from outlast.clusters.service_registry import published_ports
-from outlast.config import (
+from outlast._internal.base.config import (
     ClusterSpec,
     DrillSpec,
     drill_names,
@@ -12,6 +11,7 @@ from outlast.config import (
     load_drill,
     preset_names,
 )
+from outlast._internal.lab.clusters.service_registry import published_ports
 
 
 def addresses(spec: ClusterSpec) -> dict[str, str]:

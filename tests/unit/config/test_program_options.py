@@ -7,15 +7,15 @@ from pathlib import Path
 import pytest
 from program import outlast_in_process
 
-from outlast.clusters.exports import config_files
-from outlast.config import load_cluster, stored_cluster, to_document
-from outlast.errors import ConfigError
-from outlast.plugins.compose.export.project import compose_project
-from outlast.plugins.etcd import cluster as etcd_cluster
-from outlast.plugins.etcd.member import member_options
-from outlast.plugins.etcd.section import OPTIONS, chosen_etcd, etcd_options
-from outlast.plugins.repmgr import settings as repmgr
-from outlast.systems.registry import system
+from outlast._internal.base.config import load_cluster, stored_cluster, to_document
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.lab.clusters.exports import config_files
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.monitoring.compose_export.project import compose_project
+from outlast._internal.systems.etcd import cluster as etcd_cluster
+from outlast._internal.systems.etcd.member import member_options
+from outlast._internal.systems.etcd.section import OPTIONS, chosen_etcd, etcd_options
+from outlast._internal.systems.repmgr import settings as repmgr
 
 QUOTA = "etcd.quota-backend-bytes=65536"
 ALWAYS = "postgresql.parameters.archive_mode=always"

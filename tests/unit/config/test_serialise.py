@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from outlast.config import drill_names, load_cluster, load_drill, preset_names, to_document
-from outlast.config._unstated import unstated_keys, without_keys
-from outlast.config.loader import stored_drill
-from outlast.config.writing import written, written_drill
+from outlast._internal.base.config import drill_names, load_cluster, load_drill, preset_names, to_document
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.base.config.unstated import unstated_keys, without_keys
+from outlast._internal.base.config.writing import written, written_drill
 
 
 @pytest.mark.parametrize("name", preset_names())

@@ -1,7 +1,7 @@
 """The table of settings matches the models."""
 
-from outlast.config import load_cluster, load_drill
-from outlast.config.settings import scope_of, settings
+from outlast._internal.base.config import load_cluster, load_drill
+from outlast._internal.base.config.settings import scope_of, settings
 
 BY_KEY = {(one.scope, one.key): one for one in settings()}
 

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from outlast.config import load_cluster, preset_names, read_stored_cluster, stored, to_document
-from outlast.errors import ConfigError
+from outlast._internal.base.config import load_cluster, preset_names, read_stored_cluster, stored, to_document
+from outlast._internal.base.errors import ConfigError
 
 
 @pytest.mark.parametrize("preset", preset_names())

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.config import load_cluster
-from outlast.errors import ConfigError
-from outlast.plugins.patroni import settings as patroni
-from outlast.plugins.pg_auto_failover import settings as pg_auto_failover
-from outlast.plugins.postgres.importers.synchronous import StandbyNames, parse_standby_names
-from outlast.plugins.streaming.promotion import synchronous_standby_names
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.systems.patroni import settings as patroni
+from outlast._internal.systems.pg_auto_failover import settings as pg_auto_failover
+from outlast._internal.systems.streaming.promotion import synchronous_standby_names
+from outlast._internal.translate.synchronous import StandbyNames, parse_standby_names
 
 
 def test_patroni_gets_a_strict_quorum_of_two() -> None:

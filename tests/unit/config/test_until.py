@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from outlast.config import load_drill, to_document
-from outlast.config.loader import load_drill_to_run, stored_drill
-from outlast.errors import ConfigError
-from outlast.run.prepare import plan_drill
+from outlast._internal.base.config import load_drill, to_document
+from outlast._internal.base.config.loader import load_drill_to_run, stored_drill
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.run.prepare import plan_drill
 
 SHIPPED = "primary-power-off"
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from outlast.config import check_targets, load_cluster, load_drill, stored_cluster, to_document
-from outlast.config.cluster import without_node
-from outlast.errors import ConfigError
+from outlast._internal.base.config import check_targets, load_cluster, load_drill, stored_cluster, to_document
+from outlast._internal.base.config.cluster import without_node
+from outlast._internal.base.errors import ConfigError
 
 
 def test_a_link_is_read_with_its_units_and_stored_without_loss():

@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 from program import outlast_in_process
 
-from outlast.clusters.export_coverage import Coverage, not_exported
-from outlast.config import load_cluster, load_drill, read_stored_cluster, to_document
-from outlast.errors import ConfigError
-from outlast.plugins.postgres._own_data.check import check_data
-from outlast.plugins.postgres._own_data.script import SqlScript
-from outlast.plugins.postgres._own_data.source import DataFile
-from outlast.plugins.postgres.builds._extensions import extension_advice
+from outlast._internal.base.config import load_cluster, load_drill, read_stored_cluster, to_document
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.lab.clusters.export_coverage import Coverage, not_exported
+from outlast._internal.postgres.builds.extensions import extension_advice
+from outlast._internal.postgres.own_data.check import check_data
+from outlast._internal.postgres.own_data.script import SqlScript
+from outlast._internal.postgres.own_data.source import DataFile
 
 
 def statements(path: Path, content: bytes) -> list[tuple[int, str]]:

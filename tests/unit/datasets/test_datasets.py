@@ -6,12 +6,12 @@ from collections import Counter, defaultdict
 
 import pytest
 
-from outlast.config import load_cluster
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.datasets.base import RowBatch, batch
-from outlast.plugins.postgres.datasets.healthcare_columns import COLUMNS
-from outlast.plugins.postgres.datasets.healthcare_rows import made, row_counts
-from outlast.plugins.postgres.datasets.load import DATASETS, check_dataset
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.postgres.datasets.base import RowBatch, batch
+from outlast._internal.postgres.datasets.healthcare_columns import COLUMNS
+from outlast._internal.postgres.datasets.healthcare_rows import made, row_counts
+from outlast._internal.postgres.datasets.load import DATASETS, check_dataset
 
 
 def counted(batches: list[RowBatch]) -> dict[str, int]:

@@ -9,20 +9,20 @@ from types import SimpleNamespace
 import pytest
 from program import outlast_in_process
 
-from outlast.config import load_cluster
-from outlast.errors import ConfigError
-from outlast.history._lab_differences import described
-from outlast.plugins._deployment.facts.checks import problems_of
-from outlast.plugins._deployment.facts.model import load_facts
-from outlast.plugins._deployment.facts.pooler_users import is_stale
-from outlast.plugins._deployment.facts.server import ServerSession
-from outlast.plugins._deployment.remote import ask
-from outlast.plugins._deployment.services import running
-from outlast.plugins._stack.fixes import changes_of
-from outlast.plugins._stack.observed import with_watchdog_warning
-from outlast.plugins._stack.reader import read_stack, stack_of
-from outlast.plugins._stack.section import facts_of
-from outlast.systems.assessment import Remedy
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import described
+from outlast._internal.deployment.facts.checks import problems_of
+from outlast._internal.deployment.facts.model import load_facts
+from outlast._internal.deployment.facts.pooler_users import is_stale
+from outlast._internal.deployment.facts.server import ServerSession
+from outlast._internal.deployment.remote import ask
+from outlast._internal.deployment.services import running
+from outlast._internal.lab.interfaces.assessment import Remedy
+from outlast._internal.places.as_written.production.observed import with_watchdog_warning
+from outlast._internal.places.as_written.reading.reader import read_stack, stack_of
+from outlast._internal.places.as_written.remedies.fixes import changes_of
+from outlast._internal.places.as_written.section import facts_of
 
 SOUND = Path(__file__).parents[2] / "support/facts-v1.json"
 """Three hosts with a required watchdog and strict synchronous replication. db1 is the primary."""
@@ -398,7 +398,7 @@ async def test_each_database_is_searched_for_libraries_or_listed_as_unobserved(
         "closed": "false",
     }
     monkeypatch.setattr(
-        "outlast.plugins._deployment.facts.server.psql", lambda _host, login: commands[login["dbname"]]
+        "outlast._internal.deployment.facts.server.psql", lambda _host, login: commands[login["dbname"]]
     )
     local_shell = SimpleNamespace(command=list)
     postgres = SimpleNamespace(ask=lambda _subject, script, arguments: ask(local_shell, script, arguments))

@@ -2,7 +2,7 @@
 
 import pytest
 
-from outlast.plugins._deployment.facts.proxies import vrrp_states
+from outlast._internal.deployment.facts.proxies import vrrp_states
 
 START = "Starting Keepalived v2.2.7 (01/16,2022)\n"
 BACKUP = "VRRP_Script(runs) succeeded\n(database) Entering BACKUP STATE\n"

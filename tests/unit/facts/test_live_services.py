@@ -9,14 +9,14 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from outlast.hosts.attached.transport import MachineAccess
-from outlast.plugins._deployment.facts import network
-from outlast.plugins._deployment.facts.clients import patroni_login
-from outlast.plugins._deployment.facts.managers import PeerLogin
-from outlast.plugins._deployment.facts.observe import _observe_version
-from outlast.plugins._deployment.facts.permissions import observe_permissions
-from outlast.plugins._deployment.facts.pooler_users import _users_of
-from outlast.plugins._deployment.facts.services import LiveService, _service
+from outlast._internal.deployment.facts import network
+from outlast._internal.deployment.facts.clients import patroni_login
+from outlast._internal.deployment.facts.managers import PeerLogin
+from outlast._internal.deployment.facts.observe import _observe_version
+from outlast._internal.deployment.facts.permissions import observe_permissions
+from outlast._internal.deployment.facts.pooler_users import _users_of
+from outlast._internal.deployment.facts.services import LiveService, _service
+from outlast._internal.lab.hosts.attached.transport import MachineAccess
 
 KEEPALIVED = """
 global_defs {

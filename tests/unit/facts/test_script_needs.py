@@ -2,7 +2,7 @@
 
 import pytest
 
-from outlast.plugins._deployment.commands import invocations, remote_program, written_files
+from outlast._internal.deployment.commands import invocations, remote_program, written_files
 
 
 @pytest.mark.parametrize(

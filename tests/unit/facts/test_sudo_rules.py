@@ -2,8 +2,8 @@
 
 import pytest
 
-from outlast.plugins._deployment.commands import ProgramCall, command_lines, invocations, with_constants
-from outlast.plugins._deployment.facts.sudo import sudo_problem
+from outlast._internal.deployment.commands import ProgramCall, command_lines, invocations, with_constants
+from outlast._internal.deployment.facts.sudo import sudo_problem
 
 LISTING = """Matching Defaults entries for postgres on db1:
     env_reset, {defaults}

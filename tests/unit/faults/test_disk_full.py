@@ -9,10 +9,10 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from outlast.config import load_cluster
-from outlast.faults.base import Injection
-from outlast.faults.disk import disk_full
-from outlast.systems.base import Cluster
+from outlast._internal.base.config import load_cluster
+from outlast._internal.drill.faults.base import Injection
+from outlast._internal.drill.faults.disk import disk_full
+from outlast._internal.lab.interfaces.base import Cluster
 
 
 @pytest.mark.parametrize("filled", ["data", "wal"])

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.errors import ConfigError
-from outlast.faults.base import with_defaults
-from outlast.faults.disk.disk_slow import (
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.base import with_defaults
+from outlast._internal.drill.faults.disk.disk_slow import (
     PAGE_BYTES,
     PROBE_BYTES_MAX,
     DiskSlow,
@@ -15,8 +16,7 @@ from outlast.faults.disk.disk_slow import (
     probe_bytes,
     wanted,
 )
-from outlast.history.documents import JSON
-from outlast.hosts.base import DiskPace
+from outlast._internal.lab.hosts.base import DiskPace
 
 
 @pytest.mark.parametrize(

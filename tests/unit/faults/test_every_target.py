@@ -7,16 +7,16 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.clusters.capability_stub import PlannedLab, unstarted
-from outlast.config import SYMBOLIC_TARGETS, load_cluster
-from outlast.errors import UnavailableError
-from outlast.faults.base import with_defaults
-from outlast.faults.registry import fault, faults
-from outlast.faults.target_validation import check_injection
-from outlast.plugins.postgres.faults.upgrade import LogicalUpgrade, MajorUpgrade, MinorUpgrade
-from outlast.plugins.postgres.routes.haproxy import HaproxyService
-from outlast.systems.base import Cluster
-from outlast.systems.registry import SYSTEMS
+from outlast._internal.base.config import SYMBOLIC_TARGETS, load_cluster
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.drill.faults.base import with_defaults
+from outlast._internal.drill.faults.registry import fault, faults
+from outlast._internal.drill.faults.target_validation import check_injection
+from outlast._internal.lab.clusters.capability_stub import PlannedLab, unstarted
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.registry import SYSTEMS
+from outlast._internal.postgres.faults.upgrade import LogicalUpgrade, MajorUpgrade, MinorUpgrade
+from outlast._internal.postgres.routes.haproxy import HaproxyService
 
 # What a target is. "node" is one that is named and may have either role; "nodes" is several, of both roles.
 NODES = "primary standby node nodes"

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from outlast.plugins.postgres.faults import host_agents
+from outlast._internal.postgres.faults import host_agents
 
 
 @pytest.fixture

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from outlast.errors import HostError
-from outlast.faults import journal
-from outlast.faults.base import Effect, Fault, Injection, Mechanism
-from outlast.faults.journal import NotHealedError
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, Mechanism
+from outlast._internal.drill.faults.journal import NotHealedError
 
 
 class Lab:

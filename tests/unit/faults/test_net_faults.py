@@ -8,15 +8,15 @@ from typing import Any
 
 import pytest
 
-from outlast.config import ClusterSpec
-from outlast.errors import ConfigError
-from outlast.faults.base import Effect, Fault, with_defaults
-from outlast.faults.network.link_fault import agrees, around, enough_to_show, ports_of
-from outlast.faults.network.net_fault import NetFault, joined, links_of, spread
-from outlast.faults.network.net_reset import NetReset
-from outlast.faults.registry import faults
-from outlast.net.base import CUT
-from outlast.testing.fake_net import FakeNet
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.base import Effect, Fault, with_defaults
+from outlast._internal.drill.faults.network.link_fault import agrees, around, enough_to_show, ports_of
+from outlast._internal.drill.faults.network.net_fault import NetFault, joined, links_of, spread
+from outlast._internal.drill.faults.network.net_reset import NetReset
+from outlast._internal.drill.faults.registry import faults
+from outlast._internal.lab.net.base import CUT
+from outlast._internal.testing.fake_net import FakeNet
 
 NET_FAULTS = [fault for fault in faults() if isinstance(fault, NetFault)]
 every_fault = pytest.mark.parametrize("fault", NET_FAULTS, ids=lambda fault: fault.name)

@@ -7,9 +7,9 @@ from itertools import permutations
 
 import pytest
 
-from outlast.errors import ConfigError
-from outlast.faults.network.net_fault import links_of
-from outlast.faults.network.net_partition import KINDS, Hosts, partition
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.network.net_fault import links_of
+from outlast._internal.drill.faults.network.net_partition import KINDS, Hosts, partition
 
 NODES = ("n1", "n2", "n3")
 HOSTS = Hosts(NODES, ("e1",), ("b1",), ("client-1",))

@@ -7,11 +7,11 @@ from unittest.mock import AsyncMock, MagicMock
 import psycopg
 import pytest
 
-from outlast.faults.base import Injection
-from outlast.hosts.base import ProcessInfo
-from outlast.plugins.postgres.faults import long_transaction, replay_pause, slot_drop
-from outlast.plugins.postgres.faults._archiver_pause import ArchiverPause
-from outlast.systems.base import HasServers
+from outlast._internal.drill.faults.base import Injection
+from outlast._internal.lab.hosts.base import ProcessInfo
+from outlast._internal.lab.interfaces.base import HasServers
+from outlast._internal.postgres.faults import long_transaction, replay_pause, slot_drop
+from outlast._internal.postgres.faults.archiver_pause import ArchiverPause
 
 NEWER_FUNCTIONS = re.compile(rb"pg_get_wal_replay_pause_state|pg_terminate_backend\(\w+,")
 

@@ -9,16 +9,16 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from outlast.config import load_cluster
-from outlast.errors import ConfigError
-from outlast.faults.base import Effect, Injection
-from outlast.faults.process.crash_loop import CrashLoop
-from outlast.faults.process.process_signal import process_name
-from outlast.hosts.base import Lab
-from outlast.plugins.patroni.cluster import PatroniCluster
-from outlast.plugins.pg_auto_failover.cluster import PgAutoFailoverCluster
-from outlast.systems.base import Cluster
-from outlast.systems.credentials import Credentials
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.base import Effect, Injection
+from outlast._internal.drill.faults.process.crash_loop import CrashLoop
+from outlast._internal.drill.faults.process.process_signal import process_name
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.systems.patroni.cluster import PatroniCluster
+from outlast._internal.systems.pg_auto_failover.cluster import PgAutoFailoverCluster
 
 
 def made(system: str) -> Cluster:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.faults.base import Fault, Mechanism
-from outlast.faults.registry import faults
+from outlast._internal.drill.faults.base import Fault, Mechanism
+from outlast._internal.drill.faults.registry import faults
 
 
 @pytest.mark.parametrize("fault", faults(), ids=lambda fault: fault.name)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.faults.base import Fault
-from outlast.systems.service import Service
-from outlast.systems.system import System
-from outlast.unavailable import MayBeUnavailable
+from outlast._internal.base.unavailable import MayBeUnavailable
+from outlast._internal.drill.faults.base import Fault
+from outlast._internal.lab.interfaces.service import Service
+from outlast._internal.lab.interfaces.system import System
 
 
 class BuiltIn(MayBeUnavailable[str]):

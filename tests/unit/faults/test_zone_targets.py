@@ -9,15 +9,15 @@ from typing import Any
 
 import pytest
 
-from outlast.clusters.zone_links import apply_links
-from outlast.config import load_cluster
-from outlast.errors import ConfigError
-from outlast.faults.base import Injection, with_defaults
-from outlast.faults.network.net_delay import NetDelay
-from outlast.faults.registry import fault
-from outlast.faults.targets import aimed_params, resolve
-from outlast.net.base import Conditions, Link, Rule
-from outlast.testing.fake_net import FakeNet
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.base import Injection, with_defaults
+from outlast._internal.drill.faults.network.net_delay import NetDelay
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.faults.targets import aimed_params, resolve
+from outlast._internal.lab.clusters.zone_links import apply_links
+from outlast._internal.lab.net.base import Conditions, Link, Rule
+from outlast._internal.testing.fake_net import FakeNet
 
 
 async def zoned(link: str = "{delay: 20ms}") -> Any:

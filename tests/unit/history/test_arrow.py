@@ -7,14 +7,14 @@ import pyarrow as pa
 import pytest
 from pyarrow import ipc
 
-from outlast.errors import HistoryError
-from outlast.history import arrow
-from outlast.history.op import NEVER, NONE, Outcome
-from outlast.history.ops_file import load_ops, write_ops
-from outlast.history.reading import read_ops
-from outlast.history.recorder import Recorder
-from outlast.history.tail import OPS_FILE
-from outlast.testing.simulated_history import serial_history
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history import arrow
+from outlast._internal.results.history.op import NEVER, NONE, Outcome
+from outlast._internal.results.history.ops_file import load_ops, write_ops
+from outlast._internal.results.history.reading import read_ops
+from outlast._internal.results.history.recorder import Recorder
+from outlast._internal.results.history.tail import OPS_FILE
+from outlast._internal.testing.simulated_history import serial_history
 
 
 def test_pyarrow_reads_a_stored_history(tmp_path: Path) -> None:

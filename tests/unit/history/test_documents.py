@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from outlast.checkers.base import Evidence, Verdict
-from outlast.checkers.causes.cause import Cause, QuotedLine
-from outlast.history.documents import document_of
-from outlast.report.findings import CheckResult
+from outlast._internal.base.documents import document_of
+from outlast._internal.results.checkers.base import Evidence, Verdict
+from outlast._internal.results.checkers.causes.cause import Cause, QuotedLine
+from outlast._internal.results.report.findings import CheckResult
 
 CAUSE = Cause("rule", "why", (QuotedLine(1.5, "n1", "log", "text"),))
 RESULT = CheckResult(

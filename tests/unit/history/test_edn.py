@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from outlast.errors import OutlastError
-from outlast.history.formats.edn import Keyword, read_forms
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.results.history.formats.edn import Keyword, read_forms
 
 
 def one(text: str) -> object:

@@ -7,14 +7,14 @@ import io
 import numpy as np
 import pytest
 
-from outlast.checkers.base import worst
-from outlast.checkers.judge import judge
-from outlast.errors import HistoryError
-from outlast.history.exports import EXPORTS, write_history
-from outlast.history.formats import read_history_text
-from outlast.history.history import FaultRecord, History
-from outlast.history.op import Ops, Outcome
-from outlast.history.sketch import sketch
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.checkers.base import worst
+from outlast._internal.results.checkers.judge import judge
+from outlast._internal.results.history.exports import EXPORTS, write_history
+from outlast._internal.results.history.formats import read_history_text
+from outlast._internal.results.history.history import FaultRecord, History
+from outlast._internal.results.history.op import Ops, Outcome
+from outlast._internal.results.history.sketch import sketch
 
 REGISTER = """
     0 does write 1

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from outlast.checkers.values import value_of
-from outlast.errors import HistoryError
-from outlast.history.formats import read_history
-from outlast.history.formats.jepsen_edn import read_jepsen_edn
-from outlast.history.formats.porcupine import read_porcupine_kv
-from outlast.history.op import NEVER, NONE, Ops, Outcome
-from outlast.history.values import freeze
-from outlast.plugins.etcd.jepsen_log import read_porcupine_etcd
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.checkers.values import value_of
+from outlast._internal.results.history.formats import read_history
+from outlast._internal.results.history.formats.jepsen_edn import read_jepsen_edn
+from outlast._internal.results.history.formats.porcupine import read_porcupine_kv
+from outlast._internal.results.history.op import NEVER, NONE, Ops, Outcome
+from outlast._internal.results.history.values import freeze
+from outlast._internal.systems.etcd.jepsen_log import read_porcupine_etcd
 
 Reader = Callable[[str, str | None], Ops]
 

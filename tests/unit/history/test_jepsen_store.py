@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from outlast.checkers.offline import check
-from outlast.errors import HistoryError
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.checkers.offline import check
 
 
 def events(read: int) -> list[tuple[str, str, str]]:

@@ -10,11 +10,17 @@ from typing import Any
 
 import pytest
 
-from outlast.checkers.base import worst
-from outlast.checkers.judge import judge
-from outlast.errors import HistoryError
-from outlast.history.formats import FORMATS, MODEL_OF, guess_format, read_history, read_history_text
-from outlast.history.op import NEVER, NONE, Ops, Outcome
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.checkers.base import worst
+from outlast._internal.results.checkers.judge import judge
+from outlast._internal.results.history.formats import (
+    FORMATS,
+    MODEL_OF,
+    guess_format,
+    read_history,
+    read_history_text,
+)
+from outlast._internal.results.history.op import NEVER, NONE, Ops, Outcome
 
 APPEND_JSON = """[{"index":0,"process":0,"type":"invoke","f":"txn","value":[["append",7,1]]},
 {"index":1,"process":0,"type":"ok","f":"txn","value":[["append",7,1]]},
@@ -349,7 +355,7 @@ def test_a_text_cut_anywhere_is_read_or_refused_by_line(format: str, text: str) 
 
 
 def test_default_models_refer_to_known_formats_and_models() -> None:
-    from outlast.checkers.judge import MODELS
+    from outlast._internal.results.checkers.judge import MODELS
 
     assert set(MODEL_OF) < set(FORMATS)
     assert set(MODEL_OF.values()) < set(MODELS)

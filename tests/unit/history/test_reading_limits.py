@@ -9,14 +9,14 @@ from pathlib import Path
 import pytest
 
 import outlast
-from outlast.checkers.judge import MODELS
-from outlast.cli.main import run
-from outlast.errors import HistoryError
-from outlast.history.formats import read_history
-from outlast.history.formats.edn import read_forms
-from outlast.history.formats.jepsen_txt import read_jepsen_txt
-from outlast.history.formats.limits import ReadingTimeoutError, limited
-from outlast.units import parse_size_bytes
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.units import parse_size_bytes
+from outlast._internal.frontends.cli.main import run
+from outlast._internal.results.checkers.judge import MODELS
+from outlast._internal.results.history.formats import read_history
+from outlast._internal.results.history.formats.edn import read_forms
+from outlast._internal.results.history.formats.jepsen_txt import read_jepsen_txt
+from outlast._internal.results.history.formats.limits import ReadingTimeoutError, limited
 
 PAIR = b"{:process 0 :type :invoke :f :write :value 1}\n{:process 0 :type :ok :f :write :value 1}\n"
 

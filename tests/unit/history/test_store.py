@@ -9,8 +9,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from outlast.errors import HistoryError
-from outlast.history.history import (
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.history import (
     FaultRecord,
     FinalRead,
     History,
@@ -18,10 +18,10 @@ from outlast.history.history import (
     NodeObservation,
     RestoredRead,
 )
-from outlast.history.op import NEVER, NONE, Ops, Outcome, event_positions
-from outlast.history.reading import read_ops
-from outlast.history.recorder import Recorder
-from outlast.history.store import RunDocument, load_run, save_document, save_run
+from outlast._internal.results.history.op import NEVER, NONE, Ops, Outcome, event_positions
+from outlast._internal.results.history.reading import read_ops
+from outlast._internal.results.history.recorder import Recorder
+from outlast._internal.results.history.store import RunDocument, load_run, save_document, save_run
 
 DOCUMENT = RunDocument(
     name="primary-power-off",

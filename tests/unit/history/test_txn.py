@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.errors import HistoryError
-from outlast.history.op import NONE
-from outlast.history.sketch import sketch
-from outlast.history.txn import transactions
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.op import NONE
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.results.history.txn import transactions
 
 
 def test_micro_operations_become_columns() -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from outlast.hosts.accounts import with_entry
+from outlast._internal.lab.hosts.accounts import with_entry
 
 ENTRY = b"postgres:x:1000:1000::/tmp:/bin/sh"
 ROOT = b"root:x:0:0:root:/root:/bin/bash"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from outlast.hosts.agent import cgroups
+from outlast._internal.lab.hosts.agent import cgroups
 
 V1 = """\
 23 1 254:0 / / rw,relatime - ext4 /dev/vda rw

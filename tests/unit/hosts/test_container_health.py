@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from outlast.hosts.docker import health
+from outlast._internal.lab.hosts.docker import health
 
 HERE = "127.0.0.1"
 

@@ -13,8 +13,8 @@ import pytest
 from program import outlast_in_process
 from skips import cannot
 
-from outlast.errors import UnavailableError
-from outlast.hosts.docker import endpoint
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.hosts.docker import endpoint
 from raftlog.testing.ports import free_ports
 
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from outlast.errors import HostError
-from outlast.hosts.agent import cgroups, memory
-from outlast.hosts.agent.memory import V1, V2, Limited
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.hosts.agent import cgroups, memory
+from outlast._internal.lab.hosts.agent.memory import V1, V2, Limited
 
 LIMIT = 64 * 1024 * 1024
 

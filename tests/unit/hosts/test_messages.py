@@ -8,8 +8,8 @@ import socket
 
 import pytest
 
-from outlast.hosts.agent import messages
-from outlast.hosts.agent.messages import Failure
+from outlast._internal.lab.hosts.agent import messages
+from outlast._internal.lab.hosts.agent.messages import Failure
 
 
 @pytest.mark.parametrize(

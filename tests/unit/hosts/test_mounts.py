@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from outlast.hosts.mounts import mount_points_below, mounts
+from outlast._internal.lab.hosts.mounts import mount_points_below, mounts
 
 TABLE = r"""proc /proc proc rw 0 0
 /dev/loop0 /tmp/st\040ate's\011\134\043/labs/a ext4 rw 0 0

@@ -8,8 +8,8 @@ import pytest
 from psycopg import pq
 from psycopg.pq.abc import PGconn
 
-from outlast.hosts.agent.reject_connection import send_to_next_host
-from outlast.systems.wait import wait_for
+from outlast._internal.lab.hosts.agent.reject_connection import send_to_next_host
+from outlast._internal.lab.interfaces.wait import wait_for
 from raftlog.testing.ports import free_ports
 
 

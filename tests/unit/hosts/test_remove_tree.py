@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from outlast.hosts.agent.lab import UNLINK_THREADS, remove_tree
+from outlast._internal.lab.hosts.agent.lab import UNLINK_THREADS, remove_tree
 
 
 def test_what_a_symbolic_link_points_to_stays(tmp_path: Path) -> None:

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from outlast.hosts.netns.lab_files import process_start_ticks
-from outlast.hosts.residue import Census, find_residue, take_census
+from outlast._internal.lab.hosts.netns.lab_files import process_start_ticks
+from outlast._internal.lab.hosts.residue import Census, find_residue, take_census
 
 
 @pytest.fixture

@@ -12,12 +12,12 @@ from typing import Any
 
 import pytest
 
-from outlast.errors import ConfigError, UnavailableError
-from outlast.plugins.compose._scratch import project_commands, project_files
-from outlast.plugins.compose._scratch.isolation import IsolatedModel, name_gateways
-from outlast.plugins.compose._scratch.isolation_subnets import place_subnets
-from outlast.plugins.compose._scratch.project_files import CopiedPaths, below, write_overlay
-from outlast.plugins.compose._scratch.round_trip import parse_model
+from outlast._internal.assess.compose import project_commands, project_files
+from outlast._internal.assess.compose.isolation import IsolatedModel, name_gateways
+from outlast._internal.assess.compose.isolation_subnets import place_subnets
+from outlast._internal.assess.compose.project_files import CopiedPaths, below, write_overlay
+from outlast._internal.assess.compose.round_trip import parse_model
+from outlast._internal.base.errors import ConfigError, UnavailableError
 
 NAME = "outlast-0123abcd"
 ROOT = Path("/lab/copy")

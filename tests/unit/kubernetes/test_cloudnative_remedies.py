@@ -2,11 +2,15 @@
 
 import pytest
 
-from outlast.history.assessment import FindingKind
-from outlast.plugins.kubernetes._assess.failures import FailureList
-from outlast.plugins.kubernetes._cloudnative.remedies import remedies
-from outlast.plugins.kubernetes._cloudnative.settings import ClusterSettings, stated_settings, with_fix
-from outlast.systems.assessment import ObservedSymptom
+from outlast._internal.assess.kubernetes.failures import FailureList
+from outlast._internal.lab.interfaces.assessment import ObservedSymptom
+from outlast._internal.places.kubernetes.cloudnative.remedies import remedies
+from outlast._internal.places.kubernetes.cloudnative.settings import (
+    ClusterSettings,
+    stated_settings,
+    with_fix,
+)
+from outlast._internal.results.history.assessment import FindingKind
 
 SYNC = "spec.postgresql.synchronous"
 ANY_ONE = {"synchronous": {"method": "any", "number": 1}}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.plugins.kubernetes._assess.other_hosts import connects, value_leads_out
+from outlast._internal.assess.kubernetes.other_hosts import connects, value_leads_out
 
 
 @pytest.mark.parametrize(

@@ -5,11 +5,11 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from outlast.faults.network.link_fault import around
-from outlast.faults.network.net_partition import Hosts, partition
-from outlast.net.base import CUT, Packets, Rule
-from outlast.plugins.kubernetes.cut_peers import DCS, PodPeers
-from outlast.plugins.kubernetes.pod import Pod
+from outlast._internal.drill.faults.network.link_fault import around
+from outlast._internal.drill.faults.network.net_partition import Hosts, partition
+from outlast._internal.lab.net.base import CUT, Packets, Rule
+from outlast._internal.places.kubernetes.cut_peers import DCS, PodPeers
+from outlast._internal.places.kubernetes.pod import Pod
 
 
 def pod(name: str, address: str, role: str) -> Pod:

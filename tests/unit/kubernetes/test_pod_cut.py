@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from outlast.errors import UnavailableError
-from outlast.faults.registry import fault
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.pod_cut import PodCut
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.pod_cut import PodCut
 
 
 async def test_a_dual_stack_pod_is_not_partitioned_over_ipv4_alone():

@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 from kubernetes.operator_objects import RECORDED
 
-from outlast.plugins._deployment.log_text import CHARS_MAX, clean, message_of
-from outlast.plugins.kubernetes import log_file
-from outlast.plugins.kubernetes.events import events_since, time_ns
-from outlast.plugins.kubernetes.log_file import LINES_PER_S_MAX, PodLogFile
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.deployment.log_text import CHARS_MAX, clean, message_of
+from outlast._internal.places.kubernetes import log_file
+from outlast._internal.places.kubernetes.events import events_since, time_ns
+from outlast._internal.places.kubernetes.log_file import LINES_PER_S_MAX, PodLogFile
 
 CLOUDNATIVE_LINES = (RECORDED / "cloudnative-logs.jsonl").read_text().splitlines()
 """Recorded from CloudNativePG 1.30.0: PostgreSQL's records, the instance manager's and PgBouncer's."""
@@ -100,7 +100,7 @@ def test_a_flood_neither_fills_the_file_nor_hides_the_manager(tmp_path: Path) ->
 
 def test_a_long_log_keeps_its_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(log_file, "FILE_BYTES_MAX", 1000)
-    monkeypatch.setattr("outlast.run.node_logs.LOG_BYTES_MAX", 500)
+    monkeypatch.setattr("outlast._internal.drill.run.node_logs.LOG_BYTES_MAX", 500)
     file = PodLogFile(tmp_path / "a.log", 0, ())
     for second in range(200):
         file.add([logged(f"line {second}", second)])

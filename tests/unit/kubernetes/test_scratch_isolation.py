@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins.kubernetes._assess.isolation import isolated
-from outlast.plugins.kubernetes._assess.manifest import UserManifest
+from outlast._internal.assess.kubernetes.isolation import isolated
+from outlast._internal.assess.kubernetes.manifest import UserManifest
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
 
 KEY = {"name": "AWS_SECRET_ACCESS_KEY", "value": "example-key"}
 MAP_DATA = {"name": "MAP_DATA", "value": "${image_root}/share"}

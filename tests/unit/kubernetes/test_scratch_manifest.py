@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 
 import kubernetes
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins.kubernetes._assess.isolation import isolated
-from outlast.plugins.kubernetes._assess.manifest import UserManifest
+from outlast._internal.assess.kubernetes.isolation import isolated
+from outlast._internal.assess.kubernetes.manifest import UserManifest
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
 
 PRODUCTION = Path(kubernetes.__file__).with_name("manifests") / "production.yaml"
 CLASSES = {"": True, "standard": True, "static": False}

@@ -14,22 +14,22 @@ from typing import Any
 import pytest
 from pydantic import ValidationError
 
-from outlast.errors import ConfigError, UnavailableError
-from outlast.plugins.attached.spec import AttachedNode
-from outlast.plugins.kubernetes import link
-from outlast.plugins.kubernetes.discovery.pod_groups import find_group
-from outlast.plugins.kubernetes.discovery.source import KubernetesSource
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError
-from outlast.plugins.kubernetes.leftovers import remove_leftovers
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.pod_faults import _keeps_data
-from outlast.plugins.kubernetes.pod_removal import refuses_sessions
-from outlast.plugins.kubernetes.pod_watch import PodWatch
-from outlast.plugins.kubernetes.pod_witness import renamed_pods
-from outlast.plugins.kubernetes.rbac import needs
-from outlast.plugins.kubernetes.relay_pod import delete_ended_relays
-from outlast.plugins.kubernetes.server_pods import server_pods
-from outlast.plugins.kubernetes.spec import KubernetesSection, KubernetesSpec
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.places.attached.spec import AttachedNode
+from outlast._internal.places.kubernetes import link
+from outlast._internal.places.kubernetes.discovery.pod_groups import find_group
+from outlast._internal.places.kubernetes.discovery.source import KubernetesSource
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError
+from outlast._internal.places.kubernetes.leftovers import remove_leftovers
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.pod_faults import _keeps_data
+from outlast._internal.places.kubernetes.pod_removal import refuses_sessions
+from outlast._internal.places.kubernetes.pod_watch import PodWatch
+from outlast._internal.places.kubernetes.pod_witness import renamed_pods
+from outlast._internal.places.kubernetes.rbac import needs
+from outlast._internal.places.kubernetes.relay_pod import delete_ended_relays
+from outlast._internal.places.kubernetes.server_pods import server_pods
+from outlast._internal.places.kubernetes.spec import KubernetesSection, KubernetesSpec
 
 KUBECTL = Kubectl("test", "db")
 SECTION = KubernetesSection(context="test", namespace="db", selector="app=db")

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from outlast.checkers.base import Verdict
-from outlast.plugins.monitoring.alerts.cases import CASES, AlertCase
-from outlast.plugins.monitoring.alerts.drill import AlertReport, Episode, judge
-from outlast.plugins.monitoring.exporter.alert_log import AlertEvent, AlertLog
-from outlast.plugins.monitoring.prometheus import alerts
+from outlast._internal.monitoring.alerts.cases import CASES, AlertCase
+from outlast._internal.monitoring.alerts.drill import AlertReport, Episode, judge
+from outlast._internal.monitoring.exporter.alert_log import AlertEvent, AlertLog
+from outlast._internal.monitoring.prometheus import alerts
+from outlast._internal.results.checkers.base import Verdict
 
 S = 1_000_000_000
 QUIET = Episode("quiet", (), (), 0, 0, 20 * S)

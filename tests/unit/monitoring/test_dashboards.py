@@ -12,20 +12,20 @@ from typing import Any
 
 import pytest
 
-from outlast.errors import UnavailableError
-from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
-from outlast.plugins.monitoring.grafana.export import dashboard_json, write_all
-from outlast.plugins.monitoring.grafana.model import Dashboard
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.monitoring.grafana.catalogue import DASHBOARDS
+from outlast._internal.monitoring.grafana.export import dashboard_json, write_all
+from outlast._internal.monitoring.grafana.model import Dashboard
 
 UNITS = {"short", "bytes", "s", "ops", "cps", "Bps", "percentunit"}
 
 
 @pytest.mark.parametrize("board", DASHBOARDS, ids=lambda board: board.file)
 def test_the_shipped_json_matches_the_catalog(board: Dashboard) -> None:
-    from outlast.plugins.monitoring.grafana import build
+    from outlast._internal.monitoring.grafana import build
 
     assert dashboard_json(board.file) == build.grafana_json(board), (
-        "python -m outlast.plugins.monitoring.grafana.build"
+        "python -m outlast._internal.monitoring.grafana.build"
     )
 
 

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 from psycopg import pq
 
-from outlast.plugins.monitoring.exporter_service import ROLE, _make_role
-from outlast.systems import credentials
+from outlast._internal.lab.interfaces import credentials
+from outlast._internal.monitoring.exporter_service import ROLE, _make_role
 
 
 class _Connection:

@@ -8,16 +8,16 @@ from pathlib import Path
 
 import pytest
 
-from outlast.checkers.base import Verdict
-from outlast.config import load_cluster
-from outlast.errors import ConfigError
-from outlast.plugins.monitoring.alerts.drill import QUIET, AlertReport, Episode
-from outlast.plugins.monitoring.alerts.own_rules import LackingSeries, OwnRuleRow, rows_of
-from outlast.plugins.monitoring.exporter.alert_log import OWN_LABEL, AlertEvent, AlertLog
-from outlast.plugins.monitoring.jobs import jobs
-from outlast.plugins.monitoring.promql import PromqlError, lacking, selectors
-from outlast.plugins.monitoring.rule_file import OwnRule, read_rule_file
-from outlast.plugins.monitoring.services import with_monitoring
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.monitoring.alerts.drill import QUIET, AlertReport, Episode
+from outlast._internal.monitoring.alerts.own_rules import LackingSeries, OwnRuleRow, rows_of
+from outlast._internal.monitoring.exporter.alert_log import OWN_LABEL, AlertEvent, AlertLog
+from outlast._internal.monitoring.jobs import jobs
+from outlast._internal.monitoring.promql import PromqlError, lacking, selectors
+from outlast._internal.monitoring.rule_file import OwnRule, read_rule_file
+from outlast._internal.monitoring.services import with_monitoring
+from outlast._internal.results.checkers.base import Verdict
 
 S = 1_000_000_000
 EPISODES = (Episode(QUIET, (), (), 0, 0, 20 * S), Episode("a node dies", (), (), 20 * S, 21 * S, 60 * S))

@@ -7,15 +7,15 @@ import sys
 from dataclasses import replace
 from pathlib import Path
 
-from outlast.history.live import Live, LiveFault
-from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
-from outlast.plugins.monitoring.exporter.main import note_alerts
-from outlast.plugins.monitoring.exporter.metrics import exposition
-from outlast.plugins.monitoring.exporter.probes import EXPORTER_PROBES
-from outlast.plugins.monitoring.exporter.sample import NodeSample, StandbySample
-from outlast.plugins.monitoring.exporter.state import LabSamples, ManagerSample, MemberSample, StoreSample
-from outlast.plugins.pg_auto_failover.exporter import STATE_CODES, manager_sample
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.monitoring.exporter.config import ExporterConfig, ExporterTarget
+from outlast._internal.monitoring.exporter.main import note_alerts
+from outlast._internal.monitoring.exporter.metrics import exposition
+from outlast._internal.monitoring.exporter.probes import EXPORTER_PROBES
+from outlast._internal.monitoring.exporter.sample import NodeSample, StandbySample
+from outlast._internal.monitoring.exporter.state import LabSamples, ManagerSample, MemberSample, StoreSample
+from outlast._internal.results.history.live import Live, LiveFault
+from outlast._internal.systems.pg_auto_failover.exporter import STATE_CODES, manager_sample
 
 S = 1_000_000_000
 SAMPLE = NodeSample(False, 1, 1000, False, (), (), 3, 0, 0, 0, 10, 0, 0, 5, 0, 0, 0, 100)
@@ -180,7 +180,7 @@ def test_an_invalid_alertmanager_message_is_rejected() -> None:
 
 def test_the_exporter_imports_no_heavy_library() -> None:
     """The exporter runs for the cluster's lifetime, so libraries that only the CLI needs would waste memory."""
-    exporter = "outlast.plugins.monitoring.exporter"
+    exporter = "outlast._internal.monitoring.exporter"
     probes = "".join(f"{exporter}.probes.probes_of({system!r}); " for system in EXPORTER_PROBES)
     done = subprocess.run(
         [sys.executable, "-c", f"import {exporter}.main, sys; {probes}print(*sys.modules)"],

@@ -7,7 +7,7 @@ import math
 
 import pytest
 
-from outlast.net.base import Conditions, Measurement, Packets, Rule
+from outlast._internal.lab.net.base import Conditions, Measurement, Packets, Rule
 
 
 @pytest.mark.parametrize(

@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import pytest
 
-from outlast.net import nft
-from outlast.net.base import CUT, Conditions, Packets, Rule
-from outlast.net.netlink import NetlinkMessage
-from outlast.net.ruleset import (
+from outlast._internal.lab.net import nft
+from outlast._internal.lab.net.base import CUT, Conditions, Packets, Rule
+from outlast._internal.lab.net.netlink import NetlinkMessage
+from outlast._internal.lab.net.ruleset import (
     bridge_table,
     cable_table,
     counts_packets,

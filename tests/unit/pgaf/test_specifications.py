@@ -9,20 +9,20 @@ from typing import cast
 
 import pytest
 
-from outlast.config import load_cluster
-from outlast.errors import ClusterError, ConfigError, UnavailableError
-from outlast.hosts.base import Completed, Host
-from outlast.plugins.pg_auto_failover.pgaf.autoctl import (
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
+from outlast._internal.lab.hosts.base import Completed, Host
+from outlast._internal.postgres.builds.install import NEEDED, PostgresInstall
+from outlast._internal.systems.pg_auto_failover.pgaf.autoctl import (
     create_words,
     node_ini,
     older_spelling,
     refuse_newer_features,
 )
-from outlast.plugins.pg_auto_failover.pgaf.image import PgafImage
-from outlast.plugins.pg_auto_failover.pgaf.interpreter import Interpreter
-from outlast.plugins.pg_auto_failover.pgaf.language import PgafFile, load_pgaf
-from outlast.plugins.pg_auto_failover.pgaf.service import PgafService
-from outlast.plugins.postgres.builds.install import NEEDED, PostgresInstall
+from outlast._internal.systems.pg_auto_failover.pgaf.image import PgafImage
+from outlast._internal.systems.pg_auto_failover.pgaf.interpreter import Interpreter
+from outlast._internal.systems.pg_auto_failover.pgaf.language import PgafFile, load_pgaf
+from outlast._internal.systems.pg_auto_failover.pgaf.service import PgafService
 
 
 def load(folder: Path, commands: str, nodes: str = "a b", more: str = "") -> PgafFile:
@@ -166,7 +166,7 @@ async def test_each_assertion_can_fail(
     command: str, true: str, false: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for name in ("TIMEOUT_S", "PAUSE_S", "LOOK_S"):
-        monkeypatch.setattr(f"outlast.plugins.pg_auto_failover.pgaf.interpreter.{name}", 0.0)
+        monkeypatch.setattr(f"outlast._internal.systems.pg_auto_failover.pgaf.interpreter.{name}", 0.0)
     file = load(tmp_path, f"{command % true}\n{command % false}", "a b c worker group 1")
     with pytest.raises(ClusterError, match=r"^line 4"):
         await Interpreter(scripted(file), print).run(file.steps[0][1])

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.checkers.transactions.check import ListAppend
-from outlast.clock import deadline_ns
-from outlast.history.history import History
-from outlast.history.sketch import sketch
-from outlast.report.findings import CheckResult
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.results.checkers.transactions.check import ListAppend
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.results.report.findings import CheckResult
 
 SKEW = '0 invoke txn\n1 invoke txn\n0 ok txn [["r","x",[]],["append","y",1]]\n1 ok txn [["r","y",[]],["append","x",2]]'
 

@@ -22,8 +22,12 @@ from assessments import (
 )
 from rich.console import Console
 
-from outlast.history._review import ReviewItem
-from outlast.history.assessment import (
+from outlast._internal.assess.report import document, html, junit, print_assessment
+from outlast._internal.assess.report.changes import diff_lines, steps_of
+from outlast._internal.assess.report.summary import answer
+from outlast._internal.assess.report.terminal import print_assessment_summary
+from outlast._internal.assess.report.timeline import draw_timeline
+from outlast._internal.results.history.assessment import (
     Assessment,
     ConfigChange,
     FindingKind,
@@ -31,11 +35,7 @@ from outlast.history.assessment import (
     TimelineEvent,
     UntestedItem,
 )
-from outlast.report.assessment import document, html, junit, print_assessment
-from outlast.report.assessment.changes import diff_lines, steps_of
-from outlast.report.assessment.summary import answer
-from outlast.report.assessment.terminal import print_assessment_summary
-from outlast.report.assessment.timeline import draw_timeline
+from outlast._internal.results.history.review import ReviewItem
 
 PASSING = failing_assessment(verdict="pass", findings=(), tested=(SWITCHOVER,), recommendation=None)
 UNTESTED = replace(PASSING, verdict="unknown", tested=(), not_tested=(), simulated=None, started="")

@@ -7,14 +7,14 @@ import pytest
 from assessments import LOSS, STORE, SUSPECT, SWITCHOVER, SYNC, failing_assessment
 from rich.console import Console
 
-from outlast.cli.experiments import _assess_table
-from outlast.cli.experiments._assess_table import AssessProgress
-from outlast.history._lab_differences import LabDifference
-from outlast.history._review import ReviewItem
-from outlast.history.assessment import ConfigChange, FindingKind, UntestedItem
-from outlast.report.assessment import html, junit, print_assessment
-from outlast.report.assessment.summary import answer
-from outlast.report.assessment.terminal import print_assessment_summary
+from outlast._internal.assess.report import html, junit, print_assessment
+from outlast._internal.assess.report.summary import answer
+from outlast._internal.assess.report.terminal import print_assessment_summary
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.frontends.cli.assess import table
+from outlast._internal.frontends.cli.assess.table import AssessProgress
+from outlast._internal.results.history.assessment import ConfigChange, FindingKind, UntestedItem
+from outlast._internal.results.history.review import ReviewItem
 
 SLOW = FindingKind.SLOW_RECOVERY
 LONG = "The cluster does something that takes a great many words to describe in full. " * 4
@@ -134,9 +134,9 @@ def test_a_brief_failure_shows_the_recovery_after_the_healing():
 @pytest.mark.parametrize("as_json", [False, True])
 def test_an_early_verdict_leaves_stdout_to_the_json(capsys, monkeypatch, as_json):
     # Other tests' commands leave their options on the shared consoles.
-    monkeypatch.setattr(_assess_table, "OUT", Console(width=100))
-    monkeypatch.setattr(_assess_table, "ERR", Console(width=100, stderr=True))
-    monkeypatch.setattr(_assess_table.MANNER, "quiet", False)
+    monkeypatch.setattr(table, "OUT", Console(width=100))
+    monkeypatch.setattr(table, "ERR", Console(width=100, stderr=True))
+    monkeypatch.setattr(table.MANNER, "quiet", False)
     AssessProgress().show_verdict(failing_assessment(), as_json=as_json)
     out, err = capsys.readouterr()
     printed, other = (err, out) if as_json else (out, err)

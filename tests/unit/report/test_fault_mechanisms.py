@@ -6,9 +6,9 @@ from dataclasses import replace
 
 from histories import Row, Story, fault
 
-from outlast.history.documents import JSON
-from outlast.history.history import FaultRecord
-from outlast.report.html.narrative import story
+from outlast._internal.base.documents import JSON
+from outlast._internal.results.history.history import FaultRecord
+from outlast._internal.results.report.html.narrative import story
 
 
 def test_a_fault_record_reports_its_mechanisms() -> None:

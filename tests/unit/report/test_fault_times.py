@@ -7,13 +7,13 @@ from dataclasses import replace
 from histories import ops
 from pages import partition_history
 
-from outlast.checkers.availability.fault_end_times import healed_at_real_ends
-from outlast.checkers.availability.rejoin import Rejoin
-from outlast.checkers.base import Verdict
-from outlast.history.history import Ending, FaultRecord, History, NodeObservation
-from outlast.report.picture import picture
-from outlast.report.run_report import _fault
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.availability.fault_end_times import healed_at_real_ends
+from outlast._internal.results.checkers.availability.rejoin import Rejoin
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.history import Ending, FaultRecord, History, NodeObservation
+from outlast._internal.results.report.picture import picture
+from outlast._internal.results.report.run_report import _fault
 
 
 def reboot(zero_ns: int = 0) -> FaultRecord:

@@ -10,14 +10,14 @@ from pathlib import Path
 from assessments import failing_assessment
 from histories import fault, ops, steady
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.clusters.service_registry import BalancerView
-from outlast.history.history import History
-from outlast.history.store import RunDocument
-from outlast.report import assessment
-from outlast.report.findings import finding_document
-from outlast.report.run_report import run_report
-from outlast.systems.base import NodeView, Role, RouteView
+from outlast._internal.assess import report as assessment
+from outlast._internal.lab.clusters.service_registry import BalancerView
+from outlast._internal.lab.interfaces.base import NodeView, Role, RouteView
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.store import RunDocument
+from outlast._internal.results.report.findings import finding_document
+from outlast._internal.results.report.run_report import run_report
 
 PAGE = (Path(__file__).parents[3] / "docs/reference/json.md").read_text(encoding="utf-8")
 NAMED = set(re.findall(r"[`\"](\w+)[`\"]", PAGE))

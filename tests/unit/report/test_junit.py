@@ -6,10 +6,10 @@ from xml.etree import ElementTree as xml
 
 from reports import run_of
 
-from outlast.checkers.base import Evidence, Verdict
-from outlast.report.findings import CheckResult
-from outlast.report.junit import EVIDENCE_MAX, junit
-from outlast.report.run_report import RunReport
+from outlast._internal.results.checkers.base import Evidence, Verdict
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.junit import EVIDENCE_MAX, junit
+from outlast._internal.results.report.run_report import RunReport
 
 
 def check(name: str, verdict: str, *messages: str) -> CheckResult:

@@ -12,19 +12,19 @@ import pytest
 from histories import Row, Story, fault, seen, steady
 from pages import partition_history, stored_run
 
-from outlast.errors import ConfigError
-from outlast.history.history import FinalRead, History
-from outlast.history.op import Outcome
-from outlast.history.sketch import sketch
-from outlast.history.store import load_run
-from outlast.report.html import page_of, write_page
-from outlast.report.html.axes import Scale, TimeFrame, nice_ticks, step_area, time_ticks
-from outlast.report.html.embedded_files import OPS_MAX, _chosen
-from outlast.report.html.losses import loss_groups
-from outlast.report.html.narrative import story
-from outlast.report.html.series import OpTimes, op_times, series
-from outlast.report.load_end import LoadEnd
-from outlast.report.nodes import stretches
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.results.history.history import FinalRead, History
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.results.history.store import load_run
+from outlast._internal.results.report.html import page_of, write_page
+from outlast._internal.results.report.html.axes import Scale, TimeFrame, nice_ticks, step_area, time_ticks
+from outlast._internal.results.report.html.embedded_files import OPS_MAX, _chosen
+from outlast._internal.results.report.html.losses import loss_groups
+from outlast._internal.results.report.html.narrative import story
+from outlast._internal.results.report.html.series import OpTimes, op_times, series
+from outlast._internal.results.report.load_end import LoadEnd
+from outlast._internal.results.report.nodes import stretches
 
 
 def page(folder: Path) -> str:

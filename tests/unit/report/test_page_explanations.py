@@ -11,12 +11,12 @@ import pytest
 from histories import Story, fault, refused, s, steady
 from pages import partition_history, stored_run
 
-from outlast.history.history import History
-from outlast.history.operator_actions import OperatorAction
-from outlast.history.store import load_run
-from outlast.report.html import page_of
-from outlast.report.html.series import op_times, series
-from outlast.run.cause_rules import rules_of
+from outlast._internal.drill.run.cause_rules import rules_of
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.operator_actions import OperatorAction
+from outlast._internal.results.history.store import load_run
+from outlast._internal.results.report.html import page_of
+from outlast._internal.results.report.html.series import op_times, series
 
 
 def text_of(history: History, tmp_path: Path) -> str:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pages import partition_history
 
-from outlast.history.history import History
-from outlast.report.picture import picture
+from outlast._internal.results.history.history import History
+from outlast._internal.results.report.picture import picture
 
 
 def test_the_chart_shows_the_roles_fault_and_lost_writes_of_a_partition() -> None:

@@ -9,13 +9,18 @@ import pytest
 from histories import ops, steady
 from rich.console import Console
 
-from outlast.history.history import History
-from outlast.history.store import RunDocument
-from outlast.report.html.page import run_page
-from outlast.report.junit import junit
-from outlast.report.postgresql_version import RAN, UPGRADED_FROM, PostgresqlVersion, version_lines
-from outlast.report.run_report import run_report
-from outlast.report.terminal import print_brief, print_run, print_verdict
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.store import RunDocument
+from outlast._internal.results.report.html.page import run_page
+from outlast._internal.results.report.junit import junit
+from outlast._internal.results.report.postgresql_version import (
+    RAN,
+    UPGRADED_FROM,
+    PostgresqlVersion,
+    version_lines,
+)
+from outlast._internal.results.report.run_report import run_report
+from outlast._internal.results.report.terminal import print_brief, print_run, print_verdict
 
 WARNING = "Different major version: this ran on PostgreSQL 15.8, but your cluster has 17."
 

@@ -12,10 +12,10 @@ import pytest
 from assessments import LOSS, failing_assessment
 from rich.console import Console
 
-from outlast.checkers._programs.advice import DEAD_HOST, READ_ONLY, SETTINGS, advice
-from outlast.history.assessment import FindingKind
-from outlast.report.assessment import html, junit, print_assessment
-from outlast.report.assessment.terminal import print_assessment_summary
+from outlast._internal.assess.report import html, junit, print_assessment
+from outlast._internal.assess.report.terminal import print_assessment_summary
+from outlast._internal.results.checkers.programs.advice import DEAD_HOST, READ_ONLY, SETTINGS, advice
+from outlast._internal.results.history.assessment import FindingKind
 
 DRIVERS = ["django", "psycopg", "asyncpg"]
 CODE = [

@@ -10,14 +10,14 @@ import numpy as np
 from histories import Row, ops
 from rich.console import Console
 
-from outlast.history.history import History
-from outlast.history.op import NEVER, Outcome
-from outlast.history.store import RunDocument
-from outlast.report.html.page import run_page
-from outlast.report.refusals import REASONS_MAX, refusals
-from outlast.report.run_report import run_report
-from outlast.report.terminal import print_run
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import NEVER, Outcome
+from outlast._internal.results.history.store import RunDocument
+from outlast._internal.results.report.html.page import run_page
+from outlast._internal.results.report.refusals import REASONS_MAX, refusals
+from outlast._internal.results.report.run_report import run_report
+from outlast._internal.results.report.terminal import print_run
 
 READ_ONLY = "25006: cannot execute INSERT in a read-only transaction"
 DOCUMENT = RunDocument(

@@ -7,7 +7,7 @@ from math import comb
 
 import pytest
 
-from outlast.report.statistics import compare_rates, compare_values, quantiles, wilson
+from outlast._internal.results.report.statistics import compare_rates, compare_values, quantiles, wilson
 
 
 @pytest.mark.parametrize("runs", [5, 10, 20, 60, 200])

@@ -6,12 +6,12 @@ import pytest
 from reports import run_of
 from rich.console import Console
 
-from outlast.checkers.base import Evidence, Verdict
-from outlast.checkers.causes.cause import Cause, SettingChange
-from outlast.report.findings import CheckResult
-from outlast.report.run_report import Expectation, FaultReport, OutagePhases
-from outlast.report.summary import summarize
-from outlast.report.terminal import print_verdict
+from outlast._internal.results.checkers.base import Evidence, Verdict
+from outlast._internal.results.checkers.causes.cause import Cause, SettingChange
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.run_report import Expectation, FaultReport, OutagePhases
+from outlast._internal.results.report.summary import summarize
+from outlast._internal.results.report.terminal import print_verdict
 
 PASS, FAIL, UNKNOWN, INVALID = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN, Verdict.INVALID
 ASYNC = Cause("async", "Replication was asynchronous.", change=SettingChange({"sync": "on"}, "Commits wait."))

@@ -12,13 +12,18 @@ from pages import partition_history
 from reports import run_of
 from rich.console import Console
 
-from outlast.checkers.base import Finding, Verdict, worst
-from outlast.history.history import History
-from outlast.history.store import RunDocument
-from outlast.report.findings import CheckResult
-from outlast.report.run_report import RunReport, run_report
-from outlast.report.suite_report import SkippedReport, SuiteReport
-from outlast.report.terminal import print_brief, print_run, print_suite_verdict, print_verdict
+from outlast._internal.results.checkers.base import Finding, Verdict, worst
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.store import RunDocument
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.run_report import RunReport, run_report
+from outlast._internal.results.report.suite_report import SkippedReport, SuiteReport
+from outlast._internal.results.report.terminal import (
+    print_brief,
+    print_run,
+    print_suite_verdict,
+    print_verdict,
+)
 
 HOSTILE = "[red]x[/red] [link=file:///etc]\x1b[31m"
 

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 from histories import Story, seen, steady
 
-from outlast.history.history import NodeObservation
-from outlast.report.two_primaries import two_primaries
+from outlast._internal.results.history.history import NodeObservation
+from outlast._internal.results.report.two_primaries import two_primaries
 
 
 def primary(node: str, first_s: int, last_s: int, durability: str = "sync") -> list[NodeObservation]:

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 from sound_clusters import write_cluster
 
-from outlast.plugins._deployment.model.addresses import AddressBook
-from outlast.plugins._stack.reader import read_stack
-from outlast.plugins._stack.review import corrected_files, review_files
+from outlast._internal.deployment.model.addresses import AddressBook
+from outlast._internal.places.as_written.reading.reader import read_stack
+from outlast._internal.review.files import corrected_files, review_files
 
 NAMED = ["pg.dc1.example.com:5432", "pg.dc2.example.com", "pg.dc2", "https://etcd.example.com:2379"]
 FORMS = ["pg.dc{}.example.com", "[fd00::{}]"]

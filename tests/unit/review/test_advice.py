@@ -5,8 +5,8 @@ import re
 import pytest
 from advised_clusters import EACH_CORRECTION, findings, follow, printed_settings, write_cluster
 
-from outlast.config import load_cluster
-from outlast.plugins._stack.section import facts_of
+from outlast._internal.base.config import load_cluster
+from outlast._internal.places.as_written.section import facts_of
 
 ALL_AT_ONCE = {
     "repmgr": {

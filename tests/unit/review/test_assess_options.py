@@ -8,11 +8,11 @@ import pytest
 from program import outlast_in_process
 from sound_clusters import write_cluster
 
-from outlast.cli.experiments.assess import assess
-from outlast.errors import ConfigError
-from outlast.plugins._stack.assessed import read_assessed
-from outlast.plugins._stack.reader import describe
-from outlast.plugins.postgres.importers.evidence import ImportOptions
+from outlast._internal.assess.sources.assessed import read_assessed
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.frontends.cli.assess.command import assess
+from outlast._internal.places.as_written.reading.reader import describe
+from outlast._internal.translate.evidence import ImportOptions
 
 FILES = {
     "live.yml": "ttl: 45\nloop_wait: 10\n",

@@ -7,9 +7,9 @@ import pytest
 from rich.console import Console
 from sound_clusters import write_cluster
 
-from outlast.history._review import FileReviews, ReviewItem
-from outlast.plugins._stack.review import corrected_files, review_files
-from outlast.report._review import print_review
+from outlast._internal.results.history.review import FileReviews, ReviewItem
+from outlast._internal.results.report.review import print_review
+from outlast._internal.review.files import corrected_files, review_files
 
 MANUAL = ("**/repmgr*.conf", "failover=automatic", "failover=manual")
 POOLER = "db2/etc/pgbouncer/pgbouncer.ini"

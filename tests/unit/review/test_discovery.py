@@ -14,21 +14,22 @@ import pytest
 from program import outlast_in_process
 from sound_clusters import CLUSTERS, EXAMPLES, HAPROXY, PATRONI, write_cluster
 
-from outlast.cli.experiments._review import required_review
-from outlast.config import load_cluster
-from outlast.config.writing import written
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.discovery import walk
-from outlast.plugins._deployment.discovery.unreviewable import describe_deployments
-from outlast.plugins._stack import directory, known_stacks
-from outlast.plugins._stack.assessed import read_assessed
-from outlast.plugins._stack.clusters import find_clusters
-from outlast.plugins._stack.fixes import with_fix
-from outlast.plugins._stack.reader import describe, stack_of
-from outlast.plugins._stack.review import corrected_files, review_clusters
-from outlast.plugins._stack.section import facts_of
-from outlast.plugins.postgres.importers.evidence import ImportOptions
-from outlast.systems.registry import system
+from outlast._internal.assess.sources.assessed import read_assessed
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.writing import written
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery import walk
+from outlast._internal.deployment.stack import directory
+from outlast._internal.deployment.stack.clusters import find_clusters
+from outlast._internal.frontends.cli.assess.review import required_review
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.as_written.reading import known_stacks
+from outlast._internal.places.as_written.reading.reader import describe, stack_of
+from outlast._internal.places.as_written.remedies.fixes import with_fix
+from outlast._internal.places.as_written.section import facts_of
+from outlast._internal.review.files import corrected_files, review_clusters
+from outlast._internal.review.unreviewable import describe_deployments
+from outlast._internal.translate.evidence import ImportOptions
 
 OTHER_SCOPE, OTHER_ADDRESSES = {"scope: shop": "scope: billing"}, {"10.0.0.": "10.0.1."}
 OTHER_PORTS = {

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 from sound_clusters import write_cluster
 
-from outlast.plugins._stack.fixes import changes_of
-from outlast.plugins._stack.reader import describe
-from outlast.plugins._stack.review import corrected_files, review_files
+from outlast._internal.places.as_written.reading.reader import describe
+from outlast._internal.places.as_written.remedies.fixes import changes_of
+from outlast._internal.review.files import corrected_files, review_files
 from outlast.sdk import ClusterSpec
 
 WAYS = {

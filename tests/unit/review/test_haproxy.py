@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 from sound_clusters import HAPROXY, write_cluster
 
-from outlast.plugins._stack.effective import effective_spec
-from outlast.plugins._stack.reader import describe
-from outlast.plugins._stack.review import corrected_files, review_clusters, review_files
+from outlast._internal.places.as_written.reading.effective import effective_spec
+from outlast._internal.places.as_written.reading.reader import describe
+from outlast._internal.review.files import corrected_files, review_clusters, review_files
 from outlast.sdk import ClusterSpec
 
 THIRD = "  server db3 10.0.0.3:5432 check port 8008\n"

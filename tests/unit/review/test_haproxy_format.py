@@ -5,20 +5,20 @@ import random
 import pytest
 from sound_clusters import HAPROXY
 
-from outlast.config.importers.base import At, Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins._deployment.formats.haproxy import editor
-from outlast.plugins._deployment.formats.haproxy.conditions import HaproxyEnvironment
-from outlast.plugins._deployment.formats.haproxy.parser import (
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.formats.haproxy import editor
+from outlast._internal.deployment.formats.haproxy.conditions import HaproxyEnvironment
+from outlast._internal.deployment.formats.haproxy.parser import (
     config_arguments,
     loaded_files,
     parse,
     parse_all,
     read_sections,
 )
-from outlast.plugins._deployment.formats.haproxy.words import seconds_of, split_address, split_words
-from outlast.plugins._deployment.model.haproxy import CheckTiming
+from outlast._internal.deployment.formats.haproxy.words import seconds_of, split_address, split_words
+from outlast._internal.deployment.model.haproxy import CheckTiming
 
 FIRST_LINE = At("haproxy.cfg", 1, "")
 

@@ -3,7 +3,7 @@
 import pytest
 from sound_clusters import write_cluster
 
-from outlast.plugins._stack.review import review_files
+from outlast._internal.review.files import review_files
 
 APT = "db1/etc/apt/apt.conf.d"
 NEEDRESTART = "db1/etc/needrestart"

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 from sound_clusters import SECRET, write_cluster
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.model.keepalived import keepalived_in
-from outlast.plugins._stack.review import corrected_files, review_files
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.model.keepalived import keepalived_in
+from outlast._internal.review.files import corrected_files, review_files
 
 ADDRESS, INTERVAL, STATE, TRACKED = "192.0.2.100/24", "interval 2", "state BACKUP", "        haproxy_alive"
 SCRIPT = 'vrrp_script haproxy_alive {\n    script "/etc/keepalived/check-haproxy.sh"\n    interval 2\n}\n'

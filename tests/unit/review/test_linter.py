@@ -9,10 +9,10 @@ import yaml
 from program import outlast, outlast_in_process
 from sound_clusters import write_cluster
 
-from outlast.plugins._stack.assessed import read_assessed
-from outlast.plugins._stack.fixes import with_fix
-from outlast.plugins.postgres.importers.evidence import ImportOptions
-from outlast.systems.registry import system
+from outlast._internal.assess.sources.assessed import read_assessed
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.as_written.remedies.fixes import with_fix
+from outlast._internal.translate.evidence import ImportOptions
 
 HTTP_MODE = "  mode http"
 

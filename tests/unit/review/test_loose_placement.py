@@ -5,11 +5,11 @@ from pathlib import Path
 import pytest
 from sound_clusters import PATRONI
 
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.services import with_units
-from outlast.plugins._stack.clusters import find_clusters
-from outlast.plugins._stack.own_files import review_of
-from outlast.plugins._stack.review import review_clusters
+from outlast._internal.assess.sources.own_files import review_of
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.services import with_units
+from outlast._internal.deployment.stack.clusters import find_clusters
+from outlast._internal.review.files import review_clusters
 
 PROXY = """\
 listen {name}

@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins._deployment.formats.manifests import resources_in, with_resource_values
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.formats.manifests import resources_in, with_resource_values
 
 FILE = """\
 # the shop

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from sound_clusters import CLOUDNATIVE, CLOUDNATIVE_BACKUP, CRUNCHY, SECRET, ZALANDO, ZALANDO_OPERATOR
 
-from outlast.plugins._stack.review import review_clusters
+from outlast._internal.review.files import review_clusters
 
 BARE = "apiVersion: postgresql.cnpg.io/v1\nkind: Cluster\nmetadata:\n  name: shop\nspec:\n  storage: {size: 50Gi}\n"
 PLUGIN = "name: barman-cloud.cloudnative-pg.io"

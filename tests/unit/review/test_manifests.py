@@ -18,11 +18,11 @@ from sound_clusters import (
     write_cluster,
 )
 
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.manifests import resources_in, with_resource_values
-from outlast.plugins._stack.review import review_clusters, review_files
-from outlast.plugins._stack.review.manifests import review_manifest
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.manifests import resources_in, with_resource_values
+from outlast._internal.review.files import review_clusters, review_files
+from outlast._internal.review.files.manifests import review_manifest
 
 DEFEATED = CLOUDNATIVE.replace("    parameters:\n", "    parameters:\n      synchronous_commit: local\n")
 DEFAULT = CLOUDNATIVE[: CLOUDNATIVE.index("  smartShutdownTimeout")] + "  storage: {size: 50Gi}\n"

@@ -10,16 +10,16 @@ import pytest
 import yaml
 from sound_clusters import PATRONI, SECRET, write_cluster
 
-from outlast.plugins._deployment.formats.units import Unit
-from outlast.plugins._deployment.hosts import HostFile, Stack, StackHost
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.review.catalog import all_checks
-from outlast.plugins._deployment.review.engine import item_of
-from outlast.plugins._deployment.services import HostService
-from outlast.plugins._stack.reader import describe
-from outlast.plugins._stack.review import corrected_files, review_files
-from outlast.plugins.patroni._rules.keys import sections
-from outlast.plugins.patroni.umask import kept_umask
+from outlast._internal.deployment.formats.units import Unit
+from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.services import HostService
+from outlast._internal.places.as_written.reading.reader import describe
+from outlast._internal.review.catalog import all_checks
+from outlast._internal.review.engine import item_of
+from outlast._internal.review.files import corrected_files, review_files
+from outlast._internal.systems.patroni.rules.keys import sections
+from outlast._internal.systems.patroni.umask import kept_umask
 
 with kept_umask():
     from patroni.validator import schema

@@ -8,11 +8,11 @@ import pytest
 import yaml
 from sound_clusters import PATRONI, SECRET
 
-from outlast.plugins._deployment.formats.patroni import parse_int, read_local_settings, variable_settings
-from outlast.plugins._deployment.formats.yaml import YamlLimitError, read_yaml
-from outlast.plugins._deployment.model.patroni_dynamic import SHARED_PARAMETERS, PatroniDynamicConfig
-from outlast.plugins._deployment.model.patroni_local import ROLES, PatroniLocalConfig
-from outlast.plugins.patroni.umask import kept_umask
+from outlast._internal.deployment.formats.patroni import parse_int, read_local_settings, variable_settings
+from outlast._internal.deployment.formats.yaml import YamlLimitError, read_yaml
+from outlast._internal.deployment.model.patroni_dynamic import SHARED_PARAMETERS, PatroniDynamicConfig
+from outlast._internal.deployment.model.patroni_local import ROLES, PatroniLocalConfig
+from outlast._internal.systems.patroni.umask import kept_umask
 from outlast.sdk import ConfigError, Source
 
 with kept_umask():

@@ -5,10 +5,10 @@ import random
 import pytest
 from sound_clusters import SECRET, write_cluster
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.pgbouncer import with_general_setting, with_last_general_setting
-from outlast.plugins._deployment.model.pgbouncer import pgbouncer_in
-from outlast.plugins._stack.review import corrected_files, review_files
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.pgbouncer import with_general_setting, with_last_general_setting
+from outlast._internal.deployment.model.pgbouncer import pgbouncer_in
+from outlast._internal.review.files import corrected_files, review_files
 
 GENERAL = "[pgbouncer]\nlisten_port = 7000\nserver_login_retry = 2\n"
 DATABASES = "[databases]\nShop = host=db1 dbname='a b' connect_query='SET synchronous_commit TO ''local'''\n"

@@ -6,12 +6,12 @@ from pathlib import Path
 import pytest
 from sound_clusters import PGPOOL, WATCHDOG, write_cluster
 
-from outlast.plugins._deployment.commands import does_nothing
-from outlast.plugins._deployment.formats.units import Unit
-from outlast.plugins._deployment.hosts import HostFile, StackHost
-from outlast.plugins._deployment.model.pgpool import PgpoolInstance
-from outlast.plugins._deployment.services import HostService
-from outlast.plugins._stack.review import review_files
+from outlast._internal.deployment.commands import does_nothing
+from outlast._internal.deployment.formats.units import Unit
+from outlast._internal.deployment.hosts import HostFile, StackHost
+from outlast._internal.deployment.model.pgpool import PgpoolInstance
+from outlast._internal.deployment.services import HostService
+from outlast._internal.review.files import review_files
 
 
 def review(directory: Path, cluster: str, files: str, lines: str) -> set[tuple[str, str]]:

@@ -9,18 +9,18 @@ from pathlib import Path
 import pytest
 from sound_clusters import SECRET, write_cluster
 
-from outlast.plugins._deployment.formats.conf import conf_values, with_assignment
-from outlast.plugins._deployment.formats.conf_units import as_seconds
-from outlast.plugins._deployment.formats.hba import embedded_rules, hba_lines, parse_rule
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.hosts import HostFile, StackHost
-from outlast.plugins._deployment.model import admission
-from outlast.plugins._deployment.model.addresses import AddressBook
-from outlast.plugins._deployment.model.admission import refusal
-from outlast.plugins._deployment.model.conf_files import read_settings
-from outlast.plugins._deployment.model.nodes import DatabaseNode
-from outlast.plugins._deployment.model.servers import read_hba
-from outlast.plugins._stack.review import corrected_files, review_files
+from outlast._internal.deployment.formats.conf import conf_values, with_assignment
+from outlast._internal.deployment.formats.conf_units import as_seconds
+from outlast._internal.deployment.formats.hba import embedded_rules, hba_lines, parse_rule
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.hosts import HostFile, StackHost
+from outlast._internal.deployment.model import admission
+from outlast._internal.deployment.model.addresses import AddressBook
+from outlast._internal.deployment.model.admission import refusal
+from outlast._internal.deployment.model.conf_files import read_settings
+from outlast._internal.deployment.model.nodes import DatabaseNode
+from outlast._internal.deployment.model.servers import read_hba
+from outlast._internal.review.files import corrected_files, review_files
 
 FSYNC = 'fsync: "on"'
 CLIENTS = "    - host all all"

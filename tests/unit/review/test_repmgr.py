@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from sound_clusters import REPMGR, write_cluster
 
-from outlast.plugins._stack.review import corrected_files, review_clusters, review_files
+from outlast._internal.review.files import corrected_files, review_clusters, review_files
 
 FENCE = "child_nodes_disconnect_command='/usr/local/bin/stop-postgres'"
 

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 from sound_clusters import SECRET, write_cluster
 
-from outlast.plugins._deployment.review.catalog import all_checks
-from outlast.plugins._stack.review import corrected_files, review_clusters
+from outlast._internal.review.catalog import all_checks
+from outlast._internal.review.files import corrected_files, review_clusters
 
 RULES = {check.rule.name: check.rule for check in all_checks()}
 each_rule = pytest.mark.parametrize("rule", RULES.values(), ids=list(RULES))

@@ -3,7 +3,7 @@
 import pytest
 from sound_clusters import write_cluster
 
-from outlast.plugins._stack.review import review_files
+from outlast._internal.review.files import review_files
 
 RULES = ("archive-partial", "archive-not-restored", "archive-split", "archive-partly-discarded")
 

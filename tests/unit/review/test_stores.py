@@ -9,18 +9,18 @@ import pytest
 from sound_clusters import ETCD, write_cluster
 from sound_files import write
 
-from outlast.config import ClusterSpec
-from outlast.config.importers.base import Source
-from outlast.faults.network.net_partition import links_of
-from outlast.plugins._deployment.formats.consul import with_switch_instead, with_texts
-from outlast.plugins._deployment.formats.etcd import with_option
-from outlast.plugins._deployment.model.consul import agent_in
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.etcd import member_in, members_in
-from outlast.plugins._deployment.model.zookeeper import server_in
-from outlast.plugins._stack.faults import OwnPortsPartition
-from outlast.plugins._stack.reader import describe, read_stack
-from outlast.plugins._stack.review import corrected_files, review_files
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.consul import with_switch_instead, with_texts
+from outlast._internal.deployment.formats.etcd import with_option
+from outlast._internal.deployment.model.consul import agent_in
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.etcd import member_in, members_in
+from outlast._internal.deployment.model.zookeeper import server_in
+from outlast._internal.drill.faults.network.net_partition import links_of
+from outlast._internal.places.as_written.reading.reader import describe, read_stack
+from outlast._internal.places.as_written.running.faults import OwnPortsPartition
+from outlast._internal.review.files import corrected_files, review_files
 
 PEERS = "db1=http://192.0.2.11:2380,db2=http://192.0.2.12:2380,db3=http://192.0.2.13:2380"
 OPTIONS = {"name": "db1", "initial-cluster": PEERS, "election-timeout": "2500", "force-new-cluster": "true"}

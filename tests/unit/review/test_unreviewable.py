@@ -15,12 +15,12 @@ import pytest
 from program import outlast_in_process
 from sound_files import PATRONI, edited, write
 
-from outlast.cli.main import outlast_command
-from outlast.plugins._deployment.discovery.unreviewable import describe
-from outlast.plugins._stack.assessed import read_assessed
-from outlast.plugins._stack.review import review_files
-from outlast.plugins.kubernetes.discovery.source import parse_source
-from outlast.plugins.postgres.importers.evidence import ImportOptions
+from outlast._internal.assess.sources.assessed import read_assessed
+from outlast._internal.frontends.cli.main import outlast_command
+from outlast._internal.places.kubernetes.discovery.source import parse_source
+from outlast._internal.review.files import review_files
+from outlast._internal.review.unreviewable import describe
+from outlast._internal.translate.evidence import ImportOptions
 
 TEMPLATE = "scope: billing\nname: {{ name }}\nrestapi:\n  listen: {{ address }}:8008\n"
 INVENTORY = """\

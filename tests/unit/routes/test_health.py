@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from outlast.config.cluster import ServiceSpec
-from outlast.plugins.postgres.routes.haproxy import HaproxyService
-from outlast.plugins.postgres.routes.pgbouncer import PgbouncerService
+from outlast._internal.base.config.cluster import ServiceSpec
+from outlast._internal.postgres.routes.haproxy import HaproxyService
+from outlast._internal.postgres.routes.pgbouncer import PgbouncerService
 
 REFUSAL = b"E\x00\x00\x00\x26SFATAL\x00C08P01\x00Mno such user here\x00\x00"
 

@@ -3,11 +3,11 @@
 import pytest
 from dns import message, rcode
 
-from outlast.config import load_cluster
-from outlast.errors import ConfigError
-from outlast.hosts.agent.resolver import HOSTS
-from outlast.routes.name_server import answer
-from outlast.systems.hostnames import illegal_hostnames, resolver_files
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.lab.hosts.agent.resolver import HOSTS
+from outlast._internal.lab.interfaces.hostnames import illegal_hostnames, resolver_files
+from outlast._internal.lab.routes.name_server import answer
 
 WITH_DNS = "services=[{name: dns, kind: dns}]"
 

@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec
-from outlast.routes.registry import outage_model
-from outlast.systems.base import OutageModel
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.interfaces.base import OutageModel
+from outlast._internal.lab.routes.registry import outage_model
+from outlast._internal.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec
 
 MANAGER = OutageModel(26.0, "ttl and so on")
 

@@ -8,18 +8,18 @@ from pathlib import Path
 import pytest
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config import ClusterSpec, load_cluster, load_drill
-from outlast.errors import ConfigError, UnavailableError
-from outlast.plugins.patroni.cluster import PatroniCluster
-from outlast.plugins.postgres.routes.haproxy import HaproxyService, config_text
-from outlast.plugins.postgres.routes.health import CheckedNode, HealthConfig, NodeHealth
-from outlast.plugins.postgres.routes.pgbouncer import PgbouncerService, pgbouncer_config, userlist
-from outlast.routes import registry
-from outlast.systems import programs
-from outlast.systems.base import Role
-from outlast.systems.credentials import Credentials
-from outlast.testing.fake_host import FakeLab
-from outlast.units import NS_PER_S
+from outlast._internal.base.config import ClusterSpec, load_cluster, load_drill
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.lab.interfaces import programs
+from outlast._internal.lab.interfaces.base import Role
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.routes import registry
+from outlast._internal.postgres.routes.haproxy import HaproxyService, config_text
+from outlast._internal.postgres.routes.health import CheckedNode, HealthConfig, NodeHealth
+from outlast._internal.postgres.routes.pgbouncer import PgbouncerService, pgbouncer_config, userlist
+from outlast._internal.systems.patroni.cluster import PatroniCluster
+from outlast._internal.testing.fake_host import FakeLab
 
 
 def patroni(spec: ClusterSpec, tmp_path: Path) -> PatroniCluster:

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from outlast.checkers.definition import CHECKS
-from outlast.config import DrillSpec
-from outlast.config.limits import LIMITS, LimitKind, parse_limit
-from outlast.run.checks import Per, Terms, make_checkers, validate_checks
-from outlast.workloads import WORKLOADS
+from outlast._internal.base.config import DrillSpec
+from outlast._internal.base.config.limits import LIMITS, LimitKind, parse_limit
+from outlast._internal.drill.run.checks import Per, Terms, make_checkers, validate_checks
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.results.checkers.definition import CHECKS
 
 
 def terms(workload: str, **checks: Any) -> Terms:

@@ -5,15 +5,15 @@ from __future__ import annotations
 import pytest
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config import DrillSpec, load_drill, to_document
-from outlast.config.loader import stored_drill
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.clients.client_timeouts import with_timeouts
-from outlast.plugins.postgres.clients.endpoints import endpoints
-from outlast.plugins.postgres.clients.own_program import environment
-from outlast.plugins.postgres.servers.dsn import multi_host_dsn
-from outlast.run.prepare import plan_drill
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.config import DrillSpec, load_drill, to_document
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.run.prepare import plan_drill
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.clients.client_timeouts import with_timeouts
+from outlast._internal.postgres.clients.endpoints import endpoints
+from outlast._internal.postgres.clients.own_program import environment
+from outlast._internal.postgres.servers.dsn import multi_host_dsn
 
 USUAL = WorkerConfig("append", "ops", multi_host_dsn([("172.28.0.2", 5432)], "appdb", "appuser", "any"), 1)
 

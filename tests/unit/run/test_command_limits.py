@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 from program import outlast_in_process
 
-from outlast.cli.experiments._program_overrides import with_program
-from outlast.config import DrillSpec, load_drill
-from outlast.errors import ConfigError
-from outlast.plugins.postgres._application.settings import COMMAND, ProgramSettings
-from outlast.run.checks import applied_limits
-from outlast.run.prepare import plan_drill
+from outlast._internal.base.config import DrillSpec, load_drill
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.run.checks import applied_limits
+from outlast._internal.drill.run.prepare import plan_drill
+from outlast._internal.frontends.cli.experiments.program_overrides import with_program
+from outlast._internal.postgres.application.settings import COMMAND, ProgramSettings
 
 
 def drill(folder: Path, workload: str, checks: str = "{}") -> DrillSpec:

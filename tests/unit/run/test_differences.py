@@ -12,19 +12,19 @@ from patroni.config import Config
 from patroni.postgresql.config import ConfigHandler
 from patroni.watchdog.base import WatchdogConfig
 
-from outlast.config import WorkloadSpec, load_cluster
-from outlast.history.differences import DIFFERENCES, SettingDifference, stored_differences
-from outlast.plugins.etcd.defaults import ETCD
-from outlast.plugins.etcd.member import etcd_program
-from outlast.plugins.patroni.defaults import PATRONI, SERVER_DEFAULTS
-from outlast.plugins.postgres.backups.backup import with_archive
-from outlast.plugins.postgres.builds.install import find
-from outlast.plugins.postgres.servers.defaults import server_table
-from outlast.plugins.postgres.servers.dsn import multi_host_dsn
-from outlast.plugins.postgres.servers.settings import text
-from outlast.report.differences import difference_lines
-from outlast.run.differences import all_differences, rendered_clients, rendered_cluster
-from outlast.systems.defaults import same_value
+from outlast._internal.base.config import WorkloadSpec, load_cluster
+from outlast._internal.drill.run.differences import all_differences, rendered_clients, rendered_cluster
+from outlast._internal.lab.interfaces.defaults import same_value
+from outlast._internal.postgres.backups.backup import with_archive
+from outlast._internal.postgres.builds.install import find
+from outlast._internal.postgres.servers.defaults import server_table
+from outlast._internal.postgres.servers.dsn import multi_host_dsn
+from outlast._internal.postgres.servers.settings import text
+from outlast._internal.results.history.differences import DIFFERENCES, SettingDifference, stored_differences
+from outlast._internal.results.report.differences import difference_lines
+from outlast._internal.systems.etcd.defaults import ETCD
+from outlast._internal.systems.etcd.member import etcd_program
+from outlast._internal.systems.patroni.defaults import PATRONI, SERVER_DEFAULTS
 
 DSN = multi_host_dsn([("172.28.0.2", 5432)], "appdb", "appuser", "read-write")
 SERVICES = "services=[{name: lb, kind: haproxy}, {name: pool, kind: pgbouncer}]"

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.clock import deadline_ns
-from outlast.history.history import NodeObservation
-from outlast.run import failover_wait
-from outlast.run.failover_wait import new_primary
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.drill.run import failover_wait
+from outlast._internal.drill.run.failover_wait import new_primary
+from outlast._internal.results.history.history import NodeObservation
 
 
 class Servers:

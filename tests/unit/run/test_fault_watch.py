@@ -14,19 +14,19 @@ import psycopg
 import pytest
 from histories import ops
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.fault_effects import FaultEffects
-from outlast.clock import now_ns
-from outlast.errors import ClusterError, HostError, OutlastError, StalledError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism
-from outlast.faults.registry import fault, faults
-from outlast.history.history import Ending, History
-from outlast.plugins.postgres.faults.sql_fault import SqlError
-from outlast.run.injections import Injections, OpenInjection
-from outlast.run.nemesis import Nemesis
-from outlast.run.plan import PlannedInjection
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled_deadline_ns
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ClusterError, HostError, OutlastError, StalledError
+from outlast._internal.base.timeout_scaling import scaled_deadline_ns
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, Mechanism
+from outlast._internal.drill.faults.registry import fault, faults
+from outlast._internal.drill.run.injections import Injections, OpenInjection
+from outlast._internal.drill.run.nemesis import Nemesis
+from outlast._internal.drill.run.plan import PlannedInjection
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.faults.sql_fault import SqlError
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.fault_effects import FaultEffects
+from outlast._internal.results.history.history import Ending, History
 
 
 class Switch(Fault):
@@ -90,7 +90,7 @@ def manager(tmp_path: Path) -> Manager:
 
 @pytest.fixture
 def injections(manager: Any, monkeypatch: pytest.MonkeyPatch) -> Injections:
-    monkeypatch.setattr("outlast.faults.journal.RETRY_S", 0.01)
+    monkeypatch.setattr("outlast._internal.drill.faults.journal.RETRY_S", 0.01)
     return Injections(manager, now_ns(), print)
 
 
@@ -180,7 +180,7 @@ async def test_a_healing_waits_for_its_server_and_holds_up_no_other(injections: 
 async def test_the_wait_for_a_server_is_bounded(
     injections: Injections, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("outlast.faults.journal.SERVER_TIMEOUT_S", 0.02)
+    monkeypatch.setattr("outlast._internal.drill.faults.journal.SERVER_TIMEOUT_S", 0.02)
     kind = Switch()
     await inject(injections, kind)
     kind.server_is_up = False
@@ -238,7 +238,7 @@ async def test_an_operation_that_hangs_fails_and_a_refused_one_is_invalid(
 async def test_an_operation_that_outlasts_the_run_and_its_grace_has_hung(
     injections: Injections, manager: Manager, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("outlast.run.injections.OPERATION_GRACE_S", 0.02)
+    monkeypatch.setattr("outlast._internal.drill.run.injections.OPERATION_GRACE_S", 0.02)
     step = asyncio.create_task(inject(injections, fault("switchover")))
     await manager.asked.wait()
     await injections.finish_proofs()
@@ -251,7 +251,7 @@ async def test_an_operation_that_outlasts_the_run_and_its_grace_has_hung(
 async def test_a_switchover_has_not_hung_if_a_later_fault_hit_its_candidate(
     injections: Injections, manager: Manager, monkeypatch: pytest.MonkeyPatch, target: str, verdict: Verdict
 ) -> None:
-    monkeypatch.setattr("outlast.run.injections.OPERATION_GRACE_S", 0.02)
+    monkeypatch.setattr("outlast._internal.drill.run.injections.OPERATION_GRACE_S", 0.02)
     step = asyncio.create_task(inject(injections, fault("switchover"), to="n2"))
     await manager.asked.wait()
     await inject(injections, Switch(), targets=[target])

@@ -8,19 +8,19 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from outlast.checkers.availability.outage import Outage
-from outlast.clock import now_ns
-from outlast.config import load_cluster
-from outlast.config.loader import load_drill, stored_drill
-from outlast.config.writing import written_drill
-from outlast.errors import AbortedError
-from outlast.experiments.assess.experiment import experiment_of
-from outlast.plugins.attached import safety_limits
-from outlast.plugins.attached.spec import AbortWhen, SafetyLimits
-from outlast.run._unaided import ClientRecovery
-from outlast.run.plan import make_plan
-from outlast.systems.registry import system
-from outlast.units import NS_PER_S
+from outlast._internal.assess.experiment import experiment_of
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.loader import load_drill, stored_drill
+from outlast._internal.base.config.writing import written_drill
+from outlast._internal.base.errors import AbortedError
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.run.plan import make_plan
+from outlast._internal.drill.run.unaided import ClientRecovery
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.attached import safety_limits
+from outlast._internal.places.attached.spec import AbortWhen, SafetyLimits
+from outlast._internal.results.checkers.availability.outage import Outage
 
 
 def drill_with(entry, **keys):

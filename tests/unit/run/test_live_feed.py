@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from outlast.clock import now_ns
-from outlast.history.history import FaultRecord
-from outlast.history.live import FILE, POINTER, Live, read_live
-from outlast.history.op import Outcome
-from outlast.history.recorder import Recorder
-from outlast.run.live_feed import LiveFeed
+from outlast._internal.base.clock import now_ns
+from outlast._internal.drill.run.live_feed import LiveFeed
+from outlast._internal.results.history.history import FaultRecord
+from outlast._internal.results.history.live import FILE, POINTER, Live, read_live
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.recorder import Recorder
 
 S = 1_000_000_000
 

@@ -10,18 +10,23 @@ from pathlib import Path
 
 import pytest
 
-from outlast.checkers.availability.outage import Outage, longest_gap
-from outlast.checkers.availability.requests import REQUESTS, Access, OnRequests, Requests
-from outlast.checkers.base import Checker
-from outlast.checkers.combined import Combined
-from outlast.history import live_samples
-from outlast.history.history import FaultRecord, History
-from outlast.history.live import FILE, Live
-from outlast.history.live_samples import SAMPLES_FILE, SAMPLES_KEPT, SampleWriter, read_samples
-from outlast.history.op import Outcome
-from outlast.history.reading import read_ops
-from outlast.history.recorder import Recorder
-from outlast.run.live_outage import OutageMeter
+from outlast._internal.drill.run.live_outage import OutageMeter
+from outlast._internal.results.checkers.availability.outage import Outage, longest_gap
+from outlast._internal.results.checkers.availability.requests import REQUESTS, Access, OnRequests, Requests
+from outlast._internal.results.checkers.base import Checker
+from outlast._internal.results.checkers.combined import Combined
+from outlast._internal.results.history import live_samples
+from outlast._internal.results.history.history import FaultRecord, History
+from outlast._internal.results.history.live import FILE, Live
+from outlast._internal.results.history.live_samples import (
+    SAMPLES_FILE,
+    SAMPLES_KEPT,
+    SampleWriter,
+    read_samples,
+)
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.reading import read_ops
+from outlast._internal.results.history.recorder import Recorder
 
 MS = 1_000_000
 START_NS = 1000 * MS

@@ -14,22 +14,22 @@ from unittest.mock import AsyncMock
 import pytest
 from histories import Row, Story, fault, s, steady
 
-from outlast.checkers.availability.outage import Outage
-from outlast.checkers.base import Verdict
-from outlast.checkers.causes.rules import CauseRule, LinePattern
-from outlast.checkers.log_evidence import quoted
-from outlast.clock import now_ns
-from outlast.config.cluster import ClusterSpec
-from outlast.history.history import Said
-from outlast.history.op import Outcome
-from outlast.history.store import RunDocument, load_run, save_run
-from outlast.report.html.page import run_page
-from outlast.run.cause_rules import rules_of
-from outlast.run.collected_logs import collect_logs
-from outlast.run.log_excerpts import SAID_MAX, TEXT_CHARS_MAX, what_was_said
-from outlast.run.node_logs import LOG_BYTES_MAX, store_logs
-from outlast.systems.remote import CollectedLogs
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.run.cause_rules import rules_of
+from outlast._internal.drill.run.collected_logs import collect_logs
+from outlast._internal.drill.run.log_excerpts import SAID_MAX, TEXT_CHARS_MAX, what_was_said
+from outlast._internal.drill.run.node_logs import LOG_BYTES_MAX, store_logs
+from outlast._internal.lab.interfaces.remote import CollectedLogs
+from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.checkers.causes.rules import CauseRule, LinePattern
+from outlast._internal.results.checkers.log_evidence import quoted
+from outlast._internal.results.history.history import Said
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.store import RunDocument, load_run, save_run
+from outlast._internal.results.report.html.page import run_page
 
 PASSWORD = "Xy7-generated-for-the-lab"
 REFUSAL = "INFO: My wal position exceeds maximum replication lag"
@@ -37,7 +37,7 @@ REFUSAL = "INFO: My wal position exceeds maximum replication lag"
 
 def cluster_of(logs: dict[str, Path], monkeypatch: pytest.MonkeyPatch) -> Any:
     """Return a cluster of one node that has these logs."""
-    for module in ("outlast.run.log_excerpts", "outlast.run.node_logs"):
+    for module in ("outlast._internal.drill.run.log_excerpts", "outlast._internal.drill.run.node_logs"):
         monkeypatch.setattr(f"{module}.log_files", lambda _cluster, _name: logs)
     return SimpleNamespace(
         spec=ClusterSpec(system="streaming", nodes=["pg-node-2"]),
@@ -164,7 +164,9 @@ def test_lines_without_a_date_are_kept_across_midnight(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     wall_ns = int(datetime(2025, 1, 2, 0, 0, 30, tzinfo=UTC).timestamp()) * NS_PER_S
-    monkeypatch.setattr("outlast.run.log_excerpts.time", SimpleNamespace(time_ns=lambda: wall_ns))
+    monkeypatch.setattr(
+        "outlast._internal.drill.run.log_excerpts.time", SimpleNamespace(time_ns=lambda: wall_ns)
+    )
     log = tmp_path / "log"
     log.write_text("23:50:00 ERROR too early\n23:59:50 ERROR before\n00:00:10 ERROR after\n")
     found = what_was_said(cluster_of({"pg_autoctl": log}, monkeypatch), now_ns() - 60 * NS_PER_S, now_ns())

@@ -9,11 +9,11 @@ from typing import cast
 
 import pytest
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.errors import AbortedError, ClusterError, TooBusyError, UnavailableError
-from outlast.history.history import FaultRecord
-from outlast.run.conclude import More, RunRecord, RunResult
-from outlast.run.loop import RunDriver, Subject, run_loop
+from outlast._internal.base.errors import AbortedError, ClusterError, TooBusyError, UnavailableError
+from outlast._internal.drill.run.conclude import More, RunRecord, RunResult
+from outlast._internal.drill.run.loop import RunDriver, Subject, run_loop
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.history.history import FaultRecord
 
 
 class Toy(Subject, RunDriver):

@@ -11,20 +11,26 @@ import pytest
 from histories import Story, fault, s, steady
 from rich.console import Console
 
-from outlast.checkers.availability.rejoin import Rejoin
-from outlast.checkers.base import Verdict
-from outlast.clock import now_ns
-from outlast.config import load_drill
-from outlast.config.operator import OPERATOR_ACTIONS, turned_off
-from outlast.errors import ClusterError, ConfigError
-from outlast.history.history import History, NodeObservation
-from outlast.history.operator_actions import OperatorAction
-from outlast.history.store import RunDocument, load_run, save_run
-from outlast.report.html.page import run_page
-from outlast.report.run_report import run_report
-from outlast.report.terminal import print_run
-from outlast.systems import operator_log
-from outlast.systems.operator_log import Restrictions, allows, recorded, recording, restricted
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config import load_drill
+from outlast._internal.base.config.operator import OPERATOR_ACTIONS, turned_off
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.lab.interfaces import operator_log
+from outlast._internal.lab.interfaces.operator_log import (
+    Restrictions,
+    allows,
+    recorded,
+    recording,
+    restricted,
+)
+from outlast._internal.results.checkers.availability.rejoin import Rejoin
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.history import History, NodeObservation
+from outlast._internal.results.history.operator_actions import OperatorAction
+from outlast._internal.results.history.store import RunDocument, load_run, save_run
+from outlast._internal.results.report.html.page import run_page
+from outlast._internal.results.report.run_report import run_report
+from outlast._internal.results.report.terminal import print_run
 
 ATTACH = OperatorAction(s(6), "attach", "n2", "attached <it>")
 

@@ -11,16 +11,16 @@ import pytest
 from histories import fault
 from waiting import for_s, until, until_async
 
-from outlast.checkers.availability.outage import Outage
-from outlast.clock import now_ns
-from outlast.config import load_drill
-from outlast.history.history import FaultRecord
-from outlast.history.lateness import Lateness
-from outlast.run.checks import Terms, make_checkers
-from outlast.run.drill import OUTLAST_S, STEP_DOWN_NS, outlast_outage
-from outlast.run.load import Load
-from outlast.run.overload_monitor import OwnWatch
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config import load_drill
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.run.checks import Terms, make_checkers
+from outlast._internal.drill.run.drill import OUTLAST_S, STEP_DOWN_NS, outlast_outage
+from outlast._internal.drill.run.load import Load
+from outlast._internal.drill.run.overload_monitor import OwnWatch
+from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.history.history import FaultRecord
+from outlast._internal.results.history.lateness import Lateness
 
 
 def kernel(proc: Path, *, pressure_us: int | None, stolen: int = 0, running: int = 1) -> Path:

@@ -8,15 +8,15 @@ from pathlib import Path
 import pytest
 from histories import Story, content, fault, seen, steady
 
-from outlast.checkers.base import Verdict
-from outlast.checkers.durability.replicas_equal import ReplicasEqual
-from outlast.checkers.fault_effects import FaultEffects
-from outlast.clusters.health import remaining
-from outlast.config import load_cluster, load_drill
-from outlast.errors import ConfigError
-from outlast.history.history import History, NodeContent
-from outlast.run.prepare import plan_drill
-from outlast.systems.base import ClusterView, NodeView, Role
+from outlast._internal.base.config import load_cluster, load_drill
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.run.prepare import plan_drill
+from outlast._internal.lab.clusters.health import remaining
+from outlast._internal.lab.interfaces.base import ClusterView, NodeView, Role
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.checkers.durability.replicas_equal import ReplicasEqual
+from outlast._internal.results.checkers.fault_effects import FaultEffects
+from outlast._internal.results.history.history import History, NodeContent
 
 
 @pytest.mark.parametrize(

@@ -10,13 +10,13 @@ from typing import Any
 
 import pytest
 
-from outlast.config import DrillSpec, WorkloadSpec
-from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.plugins.attached.spec import AttachedSpec
-from outlast.run.load import is_probe_name
-from outlast.workloads import WORKLOADS
-from outlast.workloads.base import LoadContext
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.config import DrillSpec, WorkloadSpec
+from outlast._internal.drill.run.load import is_probe_name
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.base import LoadContext
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.places.attached.spec import AttachedSpec
 
 
 class PinningCluster(AttachedCluster):

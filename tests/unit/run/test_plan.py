@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from outlast.config import DrillSpec, load_drill
-from outlast.errors import ConfigError
-from outlast.run.plan import make_plan, step_rng
+from outlast._internal.base.config import DrillSpec, load_drill
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.run.plan import make_plan, step_rng
 
 
 def drill(tmp_path: Path, timeline: str) -> DrillSpec:

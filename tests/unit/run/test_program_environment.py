@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.plugins.postgres._application.environment import (
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.application.environment import (
     PRIMARY_NAME,
     assistance,
     connection_variables,
@@ -12,8 +13,7 @@ from outlast.plugins.postgres._application.environment import (
     program_environment,
     target_note,
 )
-from outlast.plugins.postgres._application.settings import ProgramSettings
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.postgres.application.settings import ProgramSettings
 
 NODES = "10.0.0.1,10.0.0.2"
 UNASSISTED = ProgramSettings(unassisted=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from outlast.plugins.postgres.clients.program_files import FILES_MAX, is_hidden, stage_program
+from outlast._internal.postgres.clients.program_files import FILES_MAX, is_hidden, stage_program
 
 
 def test_paths_below_tmp_are_hidden_from_a_host() -> None:

@@ -8,19 +8,19 @@ from unittest.mock import Mock, create_autospec
 
 import pytest
 
-from outlast.checkers.availability.outage import Outage
-from outlast.clock import now_ns
-from outlast.config import load_cluster
-from outlast.config.loader import stored_drill
-from outlast.errors import ConfigError
-from outlast.hosts.netns.host import NetnsHost
-from outlast.plugins.postgres._application import environment, session
-from outlast.run._unaided import ClientRecovery
-from outlast.systems.safety import ConfinesLoad
-from outlast.units import NS_PER_S
-from outlast.workloads import WORKLOADS
-from outlast.workloads.base import LoadContext
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.run.unaided import ClientRecovery
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.base import LoadContext
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.lab.hosts.netns.host import NetnsHost
+from outlast._internal.lab.interfaces.safety import ConfinesLoad
+from outlast._internal.postgres.application import environment, session
+from outlast._internal.results.checkers.availability.outage import Outage
 
 FAULT_AGE_S = 60
 DOWNTIME_LIMIT_S = 10

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from outlast.history.history import FaultRecord, NodeObservation
-from outlast.report.load_end import LOAD_END, LoadEnd
-from outlast.run.recovery_watch import unsettled
+from outlast._internal.drill.run.recovery_watch import unsettled
+from outlast._internal.results.history.history import FaultRecord, NodeObservation
+from outlast._internal.results.report.load_end import LOAD_END, LoadEnd
 
 TICK_NS = 100_000_000
 REACTION_S = 20.0

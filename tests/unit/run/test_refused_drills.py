@@ -7,9 +7,9 @@ from typing import Any, cast
 
 import pytest
 
-from outlast.config import DrillSpec, WorkloadSpec, load_cluster
-from outlast.errors import ConfigError, UnavailableError
-from outlast.run.prepare import plan_drill, prepare_drill
+from outlast._internal.base.config import DrillSpec, WorkloadSpec, load_cluster
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.drill.run.prepare import plan_drill, prepare_drill
 
 
 def drill(workload: str, **values: Any) -> DrillSpec:

@@ -8,9 +8,9 @@ from itertools import count
 from typing import Any
 
 from histories import content
-from outlast.run.routed_final_read import read_contents
+from outlast._internal.drill.run.routed_final_read import read_contents
 
-from outlast.history.history import NodeContent
+from outlast._internal.results.history.history import NodeContent
 
 
 def read(second: Callable[[int], NodeContent]) -> list[NodeContent | None]:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.causes.cause import Cause
-from outlast.config.loader import load_cluster, load_drill
-from outlast.config.serialise import to_document
-from outlast.history.store import RunDocument
-from outlast.run.cause_rules import diagnostician_for, rules_of
+from outlast._internal.base.config.loader import load_cluster, load_drill
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.drill.run.cause_rules import diagnostician_for, rules_of
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.history.store import RunDocument
 
 LOSS = Finding("lost_writes", Verdict.FAIL, "", 3, 0)
 OUTAGE = Finding("outage", Verdict.FAIL, "", 33.0, 28.0)

@@ -6,14 +6,14 @@ from types import SimpleNamespace
 import pytest
 from scripted_labs import Happening, report_of
 
-from outlast.config import load_cluster
-from outlast.config.loader import load_drill_to_run, stored_drill
-from outlast.experiments.assess._local_labs import LocalLabs
-from outlast.experiments.assess._selection import FailureSelection
-from outlast.experiments.assess.assessor import AssessmentRequest, Assessor
-from outlast.experiments.assess.schedule import Estimates, next_trial
-from outlast.run._shared_lab import may_hand_on_lab, needs_first_primary
-from outlast.systems.registry import system
+from outlast._internal.assess.assessor import AssessmentRequest, Assessor
+from outlast._internal.assess.local_labs import LocalLabs
+from outlast._internal.assess.schedule import Estimates, next_trial
+from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.loader import load_drill_to_run, stored_drill
+from outlast._internal.drill.run.shared_lab import may_hand_on_lab, needs_first_primary
+from outlast._internal.lab.interfaces.registry import system
 
 
 def _drill(step):
@@ -74,7 +74,7 @@ async def test_a_lab_that_has_failed_over_serves_only_drills_that_name_no_node(t
 
 
 async def test_fewer_labs_run_at_once_until_an_overloaded_drill_is_repeated(tmp_path, monkeypatch):
-    monkeypatch.setattr("outlast.experiments.campaigns._capacity.cores", lambda: 4)
+    monkeypatch.setattr("outlast._internal.experiments.campaigns.capacity.cores", lambda: 4)
     labs, cores = LocalLabs(SimpleNamespace(fork=KeptProcess), None, tmp_path), []
     for words in (["first", "--overloaded"], ["second"], ["first"]):
         await labs.run(["drill", *words])

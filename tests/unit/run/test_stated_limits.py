@@ -7,18 +7,18 @@ from random import Random
 import numpy as np
 import pytest
 
-from outlast.checkers.base import Verdict, run_checker
-from outlast.config import DrillSpec, drill_names, load_cluster, load_drill
-from outlast.config.limits import LIMITS, LimitKind
-from outlast.errors import ConfigError, UnavailableError
-from outlast.history.access import reads, writes
-from outlast.history.history import FaultRecord, FinalRead, History, NodeObservation
-from outlast.history.op import NEVER, NO_ROW, NONE, Ops, Outcome, event_positions
-from outlast.history.store import RunDocument, load_run, save_run
-from outlast.run.checks import Terms, make_checkers, measured_availability, validate_checks
-from outlast.run.conclude import RunStart, judge_and_store
-from outlast.run.stated_limits import check_limits_on, unjudged_limits
-from outlast.workloads import WORKLOADS, Options, traits
+from outlast._internal.base.config import DrillSpec, drill_names, load_cluster, load_drill
+from outlast._internal.base.config.limits import LIMITS, LimitKind
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.drill.run.checks import Terms, make_checkers, measured_availability, validate_checks
+from outlast._internal.drill.run.conclude import RunStart, judge_and_store
+from outlast._internal.drill.run.stated_limits import check_limits_on, unjudged_limits
+from outlast._internal.drill.workloads import WORKLOADS, Options, traits
+from outlast._internal.results.checkers.base import Verdict, run_checker
+from outlast._internal.results.history.access import reads, writes
+from outlast._internal.results.history.history import FaultRecord, FinalRead, History, NodeObservation
+from outlast._internal.results.history.op import NEVER, NO_ROW, NONE, Ops, Outcome, event_positions
+from outlast._internal.results.history.store import RunDocument, load_run, save_run
 
 SECOND = 10**9
 START, RATE, LENGTH_S = SECOND, 20, 20

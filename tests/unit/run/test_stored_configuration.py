@@ -7,10 +7,10 @@ import pytest
 from pages import partition_history
 from program import outlast_in_process
 
-from outlast._secrets import HIDDEN, redacted
-from outlast.config.document import BYTES_MAX
-from outlast.experiments.assess._drill_files import DrillFiles
-from outlast.history.store import RunDocument, save_run
+from outlast._internal.assess.drill_files import DrillFiles
+from outlast._internal.base.config.document import BYTES_MAX
+from outlast._internal.base.secrets import HIDDEN, redacted
+from outlast._internal.results.history.store import RunDocument, save_run
 
 
 @pytest.mark.parametrize(

@@ -7,19 +7,25 @@ from types import SimpleNamespace
 import pytest
 from waiting import forever, until, until_async
 
-from outlast.clock import deadline_ns, now_ns
-from outlast.history._heartbeat import Heartbeat
-from outlast.hosts.attached.local_host import LocalHost
-from outlast.hosts.base import Program
-from outlast.plugins.postgres._application import process_samples
-from outlast.plugins.postgres._application.http_client import HttpClient
-from outlast.plugins.postgres._application.http_settings import Request
-from outlast.plugins.postgres.clients._connection_probe import probing_connections
-from outlast.systems import _supervisor
-from outlast.systems._supervisor import TICK_S, OwnFailureError, RunSupervisor, supervised_task, watch_process
-from outlast.workloads._worker_process import WorkerProcess
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_worker import ProtocolWorker
+from outlast._internal.base.clock import deadline_ns, now_ns
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.protocol_worker import ProtocolWorker
+from outlast._internal.drill.workloads.worker_process import WorkerProcess
+from outlast._internal.lab.hosts.attached.local_host import LocalHost
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.interfaces import supervisor as _supervisor
+from outlast._internal.lab.interfaces.supervisor import (
+    TICK_S,
+    OwnFailureError,
+    RunSupervisor,
+    supervised_task,
+    watch_process,
+)
+from outlast._internal.postgres.application import process_samples
+from outlast._internal.postgres.application.http_client import HttpClient
+from outlast._internal.postgres.application.http_settings import Request
+from outlast._internal.postgres.clients.connection_probe import probing_connections
+from outlast._internal.results.history.heartbeat import Heartbeat
 
 
 @pytest.fixture
@@ -88,7 +94,7 @@ def test_a_loop_that_sleeps_on_purpose_or_has_finished_is_not_stalled(supervisor
 def test_a_crash_of_the_connection_probe_is_noticed(supervisor, config, monkeypatch):
     crashed = threading.Event()
     monkeypatch.setattr(threading, "excepthook", lambda _crash: crashed.set())
-    monkeypatch.setattr("outlast.plugins.postgres.clients._connection_probe.report_sqlstates", crash)
+    monkeypatch.setattr("outlast._internal.postgres.clients.connection_probe.report_sqlstates", crash)
     with probing_connections(config):
         until(crashed.is_set, "the crash")
         assert check_for(supervisor, 0) == "Outlast's connection probe crashed"
@@ -106,7 +112,7 @@ def test_a_crash_of_the_process_sampler_is_noticed(supervisor, config, tmp_path,
 
 
 def test_a_crash_of_the_http_client_is_noticed_and_logged(supervisor, config, monkeypatch, capsys):
-    monkeypatch.setattr("outlast.plugins.postgres._application.http_client.is_listening", crash)
+    monkeypatch.setattr("outlast._internal.postgres.application.http_client.is_listening", crash)
     with pytest.raises(ZeroDivisionError):
         HttpClient(config, [Request("http://127.0.0.1/", "GET", {}, None)], 1, 1, {}).run()
     assert check_for(supervisor, 0) == "Outlast's HTTP client crashed"
@@ -115,7 +121,8 @@ def test_a_crash_of_the_http_client_is_noticed_and_logged(supervisor, config, mo
 
 def test_a_protocol_client_that_crashes_ends_its_worker(supervisor, config, monkeypatch):
     monkeypatch.setattr(
-        "outlast.workloads.protocol_worker.client_for", lambda *_: SimpleNamespace(connect=crash)
+        "outlast._internal.drill.workloads.protocol_worker.client_for",
+        lambda *_: SimpleNamespace(connect=crash),
     )
     with pytest.raises(ZeroDivisionError):
         ProtocolWorker(config).run()

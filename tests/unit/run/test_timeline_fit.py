@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from outlast.clusters.capability_stub import unstarted
-from outlast.config import load_cluster, load_drill
-from outlast.errors import UnsuitableError
-from outlast.run.timeline_fit import check_timeline_fits
+from outlast._internal.base.config import load_cluster, load_drill
+from outlast._internal.base.errors import UnsuitableError
+from outlast._internal.drill.run.timeline_fit import check_timeline_fits
+from outlast._internal.lab.clusters.capability_stub import unstarted
 
 
 def test_a_fault_may_name_the_clients_before_their_host_exists(tmp_path: Path) -> None:

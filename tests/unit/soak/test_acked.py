@@ -8,10 +8,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from outlast.history.op import NONE, Outcome
-from outlast.history.recorder import Recorder
-from outlast.plugins.postgres.soak.acked import Acked, Mark
-from outlast.plugins.postgres.workloads.soak_rows import INSERT, UPDATE
+from outlast._internal.postgres.soak.acked import Acked, Mark
+from outlast._internal.postgres.workloads.soak_rows import INSERT, UPDATE
+from outlast._internal.results.history.op import NONE, Outcome
+from outlast._internal.results.history.recorder import Recorder
 
 FAR_NS = 10**15
 BIG = 2**62

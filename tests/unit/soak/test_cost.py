@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 from histories import s
 
-from outlast.checkers.availability.growth import MIB
-from outlast.plugins.postgres.soak.cost import MemoryFigures, Sample, cost_figures, own_usage
-from outlast.plugins.postgres.soak.summary import _cost_lines
-from outlast.run.load import Usage, _usage
+from outlast._internal.drill.run.load import Usage, _usage
+from outlast._internal.postgres.soak.cost import MemoryFigures, Sample, cost_figures, own_usage
+from outlast._internal.postgres.soak.summary import _cost_lines
+from outlast._internal.results.checkers.availability.growth import MIB
 
 
 def sample(at: float, writer_s: float, reader_s: float, tool_mib: float = 80) -> Sample:

@@ -13,20 +13,11 @@ import numpy as np
 import pytest
 from histories import s
 
-from outlast.checkers.availability.promotions import Promotions, UnplannedPromotions
-from outlast.checkers.availability.replay_lag import ReplayLag
-from outlast.checkers.availability.unexpected_errors import ErrorsOutside
-from outlast.checkers.availability.windows import recovery_windows
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.overload import excused
-from outlast.config import load_cluster
-from outlast.config.cluster import NodeSpec
-from outlast.history.formats.events import EventPairer
-from outlast.history.history import FaultRecord, FinalRead, History, NodeContent, NodeObservation
-from outlast.history.lateness import Lateness
-from outlast.history.op import NONE, Ops, Outcome
-from outlast.plugins.postgres.soak.cost import cost_figures
-from outlast.plugins.postgres.soak.figures import (
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.cluster import NodeSpec
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView, NodeView, Role
+from outlast._internal.postgres.soak.cost import cost_figures
+from outlast._internal.postgres.soak.figures import (
     INTERRUPTED,
     Counted,
     SoakFigures,
@@ -36,14 +27,29 @@ from outlast.plugins.postgres.soak.figures import (
     validation_document,
     writer_latencies,
 )
-from outlast.plugins.postgres.soak.plan import SoakTimes
-from outlast.plugins.postgres.soak.rotation import Rotation
-from outlast.plugins.postgres.soak.row_checker import RowsAsAcked
-from outlast.plugins.postgres.soak.summary import figure_lines, role_words
-from outlast.plugins.postgres.soak.validation import Counts, Validation, not_healthy
-from outlast.plugins.postgres.workloads.soak_rows import INSERT, ROWS, UPDATE
-from outlast.systems.base import Cluster, ClusterView, NodeView, Role
-from outlast.testing.simulated_cluster import SimulatedCluster
+from outlast._internal.postgres.soak.plan import SoakTimes
+from outlast._internal.postgres.soak.rotation import Rotation
+from outlast._internal.postgres.soak.row_checker import RowsAsAcked
+from outlast._internal.postgres.soak.summary import figure_lines, role_words
+from outlast._internal.postgres.soak.validation import Counts, Validation, not_healthy
+from outlast._internal.postgres.workloads.soak_rows import INSERT, ROWS, UPDATE
+from outlast._internal.results.checkers.availability.promotions import Promotions, UnplannedPromotions
+from outlast._internal.results.checkers.availability.replay_lag import ReplayLag
+from outlast._internal.results.checkers.availability.unexpected_errors import ErrorsOutside
+from outlast._internal.results.checkers.availability.windows import recovery_windows
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.overload import excused
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.history import (
+    FaultRecord,
+    FinalRead,
+    History,
+    NodeContent,
+    NodeObservation,
+)
+from outlast._internal.results.history.lateness import Lateness
+from outlast._internal.results.history.op import NONE, Ops, Outcome
+from outlast._internal.testing.simulated_cluster import SimulatedCluster
 
 FAR_NS = s(10_000)
 

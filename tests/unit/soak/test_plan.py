@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.config import load_cluster
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.soak.log_files import node_line, progress_line
-from outlast.plugins.postgres.soak.plan import SoakTimes, promotable, rotation, soak_drill
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.postgres.soak.log_files import node_line, progress_line
+from outlast._internal.postgres.soak.plan import SoakTimes, promotable, rotation, soak_drill
 
 NODES = [f"pg-node-{number}" for number in range(1, 7)]
 

@@ -8,20 +8,20 @@ from pathlib import Path
 import pytest
 from program import outlast_in_process
 
-from outlast.checkers._lab_differences import unless_lacking
-from outlast.checkers.base import Finding, Verdict
-from outlast.config import load_cluster
-from outlast.config.writing import written
-from outlast.errors import ConfigError, UnavailableError
-from outlast.plugins._deployment.formats.units import BY_HAND
-from outlast.plugins._stack.assessed import read_assessed
-from outlast.plugins._stack.fixes import with_fix
-from outlast.plugins._stack.patches import patched
-from outlast.plugins._stack.reader import read_stack
-from outlast.plugins._stack.section import facts_of
-from outlast.plugins.postgres.editing.diff import unified_diff
-from outlast.plugins.postgres.importers.evidence import ImportOptions
-from outlast.systems.registry import system
+from outlast._internal.assess.sources.assessed import read_assessed
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.writing import written
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.deployment.formats.units import BY_HAND
+from outlast._internal.deployment.stack.patches import patched
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.as_written.reading.reader import read_stack
+from outlast._internal.places.as_written.remedies.fixes import with_fix
+from outlast._internal.places.as_written.section import facts_of
+from outlast._internal.postgres.editing.diff import unified_diff
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.lab_differences import unless_lacking
+from outlast._internal.translate.evidence import ImportOptions
 
 EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
 PATRONI = """\

@@ -9,7 +9,7 @@ import re
 
 import pytest
 
-from outlast.plugins._stack.collect.passwords import Passwords
+from outlast._internal.deployment.collect.passwords import Passwords
 
 
 def replaced(files: dict[str, str]) -> list[str]:

@@ -4,11 +4,14 @@ from ipaddress import ip_interface
 
 import pytest
 
-from outlast.plugins._deployment.formats.units import Unit
-from outlast.plugins._deployment.hosts import HostFile, Stack, StackHost
-from outlast.plugins._deployment.services import HostService
-from outlast.plugins._stack.gaps import note_gaps
-from outlast.plugins._stack.versions.newer_settings import ignored_lag_limit, leave_out_newer_settings
+from outlast._internal.deployment.formats.units import Unit
+from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
+from outlast._internal.deployment.services import HostService
+from outlast._internal.places.as_written.differences.gaps import note_gaps
+from outlast._internal.places.as_written.software.newer_settings import (
+    ignored_lag_limit,
+    leave_out_newer_settings,
+)
 
 PATH = "/srv/main"
 

@@ -7,12 +7,12 @@ import pytest
 import yaml
 from sound_clusters import HAPROXY, write_cluster
 
-from outlast.plugins._stack.effective import effective_spec
-from outlast.plugins._stack.fixes import changes_of, with_fix
-from outlast.plugins._stack.reader import describe
-from outlast.plugins._stack.section import facts_of
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.as_written.reading.effective import effective_spec
+from outlast._internal.places.as_written.reading.reader import describe
+from outlast._internal.places.as_written.remedies.fixes import changes_of, with_fix
+from outlast._internal.places.as_written.section import facts_of
 from outlast.sdk import ClusterSpec, FindingKind, ObservedSymptom, to_document
-from outlast.systems.registry import system
 
 HOSTS = ("db1", "db2", "db3")
 OTHER_LISTENER = "listen billing_primary\n  bind :5010\n  option httpchk GET /primary\n" + "".join(

@@ -1,7 +1,7 @@
 """A host's services follow its current files, although they are cached."""
 
-from outlast.plugins._deployment.hosts import HostFile, StackHost
-from outlast.plugins._deployment.services import services_of, start_by_hand
+from outlast._internal.deployment.hosts import HostFile, StackHost
+from outlast._internal.deployment.services import services_of, start_by_hand
 
 UNIT = "/etc/systemd/system/etcd.service"
 

@@ -6,8 +6,8 @@ from typing import cast
 
 import pytest
 
-from outlast.plugins._stack.layout import layout_of
-from outlast.plugins._stack.section import StackFacts
+from outlast._internal.places.as_written.production.layout import layout_of
+from outlast._internal.places.as_written.section import StackFacts
 
 NAMES = {"db1": "192.0.2.11", "db2": "192.0.2.12", "vip": "192.0.2.100"}
 

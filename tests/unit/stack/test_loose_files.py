@@ -10,21 +10,21 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from outlast.cli.tools.imports import import_
-from outlast.config import load_cluster
-from outlast.errors import ConfigError, UnavailableError
-from outlast.plugins._deployment.formats.units import enabled_units
-from outlast.plugins._deployment.hosts import FIRST_BOOT, Stack
-from outlast.plugins._deployment.services import running
-from outlast.plugins._stack.clusters import find_clusters, place
-from outlast.plugins._stack.directory import read_directory
-from outlast.plugins._stack.facts import host_facts, logins
-from outlast.plugins._stack.fixes import with_fix
-from outlast.plugins._stack.gaps import note_gaps
-from outlast.plugins._stack.loose.saving import read_saved_differences, save
-from outlast.plugins._stack.passwords import RANDOM_PASSWORD, fill_passwords
-from outlast.plugins._stack.programs import postgres_for
-from outlast.plugins._stack.reader import describe, read_stack
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.deployment.formats.units import enabled_units
+from outlast._internal.deployment.hosts import FIRST_BOOT, Stack
+from outlast._internal.deployment.loose.saving import read_saved_differences, save
+from outlast._internal.deployment.services import running
+from outlast._internal.deployment.stack.clusters import find_clusters, place
+from outlast._internal.deployment.stack.directory import read_directory
+from outlast._internal.deployment.stack.facts import host_facts, logins
+from outlast._internal.deployment.stack.passwords import RANDOM_PASSWORD, fill_passwords
+from outlast._internal.frontends.cli.tools.imports import import_
+from outlast._internal.places.as_written.differences.gaps import note_gaps
+from outlast._internal.places.as_written.reading.reader import describe, read_stack
+from outlast._internal.places.as_written.remedies.fixes import with_fix
+from outlast._internal.places.as_written.software.programs import postgres_for
 
 CONFIG = "/etc/patroni/patroni.yml"
 HAPROXY = "listen pg\n  bind *:5000\n  server db1 192.0.2.1:5432\n  server east 192.0.2.7:5432\n"

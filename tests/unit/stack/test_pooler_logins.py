@@ -5,9 +5,13 @@ from pathlib import Path
 import pytest
 from sound_clusters import write_cluster
 
-from outlast.plugins._stack.auth_query import auth_users, files_lacking_workload, login_differences
-from outlast.plugins._stack.reader import describe, stack_of
-from outlast.plugins._stack.review import review_files
+from outlast._internal.places.as_written.production.auth_query import (
+    auth_users,
+    files_lacking_workload,
+    login_differences,
+)
+from outlast._internal.places.as_written.reading.reader import describe, stack_of
+from outlast._internal.review.files import review_files
 from outlast.sdk import ClusterSpec
 
 USERS = "etc/pgbouncer/userlist.txt"

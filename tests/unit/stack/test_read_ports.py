@@ -7,10 +7,10 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from outlast.faults._losses import takes_only_its_targets
-from outlast.plugins._stack.entry import read_ports_of
-from outlast.plugins._stack.reader import read_stack
-from outlast.plugins.postgres._features.read_ports import ReadPort, state_of
+from outlast._internal.drill.faults.losses import takes_only_its_targets
+from outlast._internal.places.as_written.production.entry import read_ports_of
+from outlast._internal.places.as_written.reading.reader import read_stack
+from outlast._internal.postgres.features.read_ports import ReadPort, state_of
 
 EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
 SERVERS = [f"    server db{number} 192.0.2.1{number}:6432 check port 8008\n" for number in "123"]

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from outlast.plugins._stack.guest.firmware import BOOTS
-from outlast.plugins._stack.returning_services import absent_services, note_running
+from outlast._internal.places.as_written.guest.firmware import BOOTS
+from outlast._internal.places.as_written.running.returning_services import absent_services, note_running
 
 
 class Hosts:

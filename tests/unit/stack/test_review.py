@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 from sound_clusters import HAPROXY, PATRONI, SECRET, write_cluster
 
-from outlast.history._review import ReviewItem
-from outlast.plugins._stack.fixes import changes_of
-from outlast.plugins._stack.reader import describe
-from outlast.plugins._stack.review import corrected_files, review_files
+from outlast._internal.places.as_written.reading.reader import describe
+from outlast._internal.places.as_written.remedies.fixes import changes_of
+from outlast._internal.results.history.review import ReviewItem
+from outlast._internal.review.files import corrected_files, review_files
 from outlast.sdk import ClusterSpec, ConfigError
 
 ROOT = Path(__file__).parents[3]

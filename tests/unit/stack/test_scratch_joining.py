@@ -9,13 +9,13 @@ from typing import Any
 
 import pytest
 
-from outlast.errors import ClusterError
-from outlast.hosts.docker._project_control import ContainerProcess
-from outlast.plugins._stack.section import facts_of
-from outlast.plugins.compose._scratch import attaching, joining, survey
-from outlast.plugins.compose._scratch.attaching import _left_out
-from outlast.plugins.compose._scratch.joining import JoinedCluster, wait_until_joined
-from outlast.plugins.compose._scratch.survey import SurveyedContainer
+from outlast._internal.assess.compose import attaching, joining, survey
+from outlast._internal.assess.compose.attaching import _left_out
+from outlast._internal.assess.compose.joining import JoinedCluster, wait_until_joined
+from outlast._internal.assess.compose.survey import SurveyedContainer
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.hosts.docker.project_control import ContainerProcess
+from outlast._internal.places.as_written.section import facts_of
 
 TRACEBACK = (
     "initdb: error: no such locale\nTraceback (most recent call last):\n" + '  File "a.py"\n    call()\n' * 20

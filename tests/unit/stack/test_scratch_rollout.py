@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from outlast.history.assessment import ConfigChange
-from outlast.plugins.compose._invocation import ComposeInvocation
-from outlast.plugins.compose._scratch.fix import ProjectFix, _with_restarts
-from outlast.plugins.compose._scratch.project import ScratchProject
-from outlast.plugins.compose._scratch.rollout import Rollout, plan_rollout
-from outlast.plugins.compose._scratch.tracing import ProjectSources
-from outlast.report.assessment.changes import steps_of
+from outlast._internal.assess.compose.fix import ProjectFix, _with_restarts
+from outlast._internal.assess.compose.project import ScratchProject
+from outlast._internal.assess.compose.rollout import Rollout, plan_rollout
+from outlast._internal.assess.compose.tracing import ProjectSources
+from outlast._internal.assess.report.changes import steps_of
+from outlast._internal.deployment.compose.invocation import ComposeInvocation
+from outlast._internal.results.history.assessment import ConfigChange
 
 TOP = Path("/srv/shop")
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from outlast.history._review import ReviewItem
-from outlast.plugins.compose._scratch.review import in_project
-from outlast.plugins.compose._scratch.tracing import ProjectSources
+from outlast._internal.assess.compose.review import in_project
+from outlast._internal.assess.compose.tracing import ProjectSources
+from outlast._internal.results.history.review import ReviewItem
 
 RENDERED = (
     "scope: shop\nname: db1\nbootstrap:\n  dcs:\n    ttl: 30\n    loop_wait: 10\n    retry_timeout: 9\n"

@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 from sound_clusters import write_cluster
 
-from outlast.experiments.assess.experiment import experiment_of
-from outlast.plugins._deployment.services import running
-from outlast.plugins._stack.fixes import changes_of, with_fix
-from outlast.plugins._stack.reader import describe, stack_of
-from outlast.plugins._stack.review import review_files
-from outlast.plugins._stack.section import facts_of
+from outlast._internal.assess.experiment import experiment_of
+from outlast._internal.deployment.services import running
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.as_written.reading.reader import describe, stack_of
+from outlast._internal.places.as_written.remedies.fixes import changes_of, with_fix
+from outlast._internal.places.as_written.section import facts_of
+from outlast._internal.review.files import review_files
 from outlast.sdk import ClusterSpec, FindingKind, ObservedSymptom
-from outlast.systems.registry import system
 
 HOSTS = ("db1", "db2", "db3")
 POOLER = "[databases]\n* = host=127.0.0.1 port=5432\n[pgbouncer]\nlisten_addr = *\nlisten_port = 6432\n"

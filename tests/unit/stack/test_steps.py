@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from outlast.config import load_cluster
-from outlast.history._review import REVIEW_KEY
-from outlast.plugins._deployment.hosts import StackHost
-from outlast.plugins._stack.fixes import changes_of
-from outlast.plugins._stack.reader import describe
-from outlast.plugins._stack.steps.file_edits import FileEdit, edit_command, script_steps
-from outlast.plugins._stack.steps.shell import WORK_DIRECTORY
+from outlast._internal.base.config import load_cluster
+from outlast._internal.deployment.hosts import StackHost
+from outlast._internal.places.as_written.reading.reader import describe
+from outlast._internal.places.as_written.remedies.fixes import changes_of
+from outlast._internal.places.as_written.steps.file_edits import FileEdit, edit_command, script_steps
+from outlast._internal.places.as_written.steps.shell import WORK_DIRECTORY
+from outlast._internal.results.history.review import REVIEW_KEY
 from outlast.sdk import ClusterSpec
 
 EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"

@@ -7,20 +7,21 @@ from types import SimpleNamespace
 import pytest
 from sound_files import write
 
-from outlast.errors import ConfigError, UnavailableError
-from outlast.history._lab_differences import described
-from outlast.plugins._deployment.formats.units import load_unit
-from outlast.plugins._deployment.services import running, services_at_boot, services_of
-from outlast.plugins._stack import archiver, patroni_files
-from outlast.plugins._stack.archive import shared_directories, stanza_command
-from outlast.plugins._stack.cluster import StackCluster
-from outlast.plugins._stack.entry import virtual_addresses
-from outlast.plugins._stack.facts import delays
-from outlast.plugins._stack.guest.conditions import unmet_condition
-from outlast.plugins._stack.reader import read_stack
-from outlast.plugins._stack.review import review_files
-from outlast.plugins._stack.roots import tls_paths
-from outlast.plugins._stack.start_logs import is_file_at_fault
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.lab_differences import described
+from outlast._internal.deployment.formats.units import load_unit
+from outlast._internal.deployment.services import running, services_at_boot, services_of
+from outlast._internal.deployment.stack.facts import delays
+from outlast._internal.places.as_written.guest.conditions import unmet_condition
+from outlast._internal.places.as_written.production.archive import shared_directories, stanza_command
+from outlast._internal.places.as_written.production.entry import virtual_addresses
+from outlast._internal.places.as_written.reading.reader import read_stack
+from outlast._internal.places.as_written.running import archiver
+from outlast._internal.places.as_written.running.cluster import StackCluster
+from outlast._internal.places.as_written.sandbox import patroni_files
+from outlast._internal.places.as_written.sandbox.roots import tls_paths
+from outlast._internal.places.as_written.startup.start_logs import is_file_at_fault
+from outlast._internal.review.files import review_files
 
 EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
 REPMGR = Path(__file__).parents[2] / "support/stacks/repmgr-ssh"
@@ -300,7 +301,9 @@ def test_the_slowest_pgbouncer_counts_towards_the_downtime_limit(prod):
 
 
 def test_a_chain_of_links_is_resolved_within_the_nodes_root(tmp_path, monkeypatch):
-    monkeypatch.setattr("outlast.plugins._stack.hosts.root_of", lambda _lab, _node: tmp_path)
+    monkeypatch.setattr(
+        "outlast._internal.places.as_written.sandbox.hosts.root_of", lambda _lab, _node: tmp_path
+    )
     for name, target in {
         "pg_wal": "/wal",
         "wal": "/disk/wal",

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from outlast.config import load_cluster
-from outlast.plugins._stack.reader import stack_of
-from outlast.plugins._stack.section import facts_of
-from outlast.plugins._stack.symmetry import are_nodes_alike
+from outlast._internal.base.config import load_cluster
+from outlast._internal.places.as_written.production.symmetry import are_nodes_alike
+from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.section import facts_of
 
 FILES = Path(__file__).parents[3] / "benchmarks" / "sound_cluster"
 OWN_RULE = "    - host replication replicator 172.28.0.21/32 scram-sha-256\n"

@@ -11,32 +11,31 @@ import pytest
 from program import outlast_in_process
 from skips import cannot
 
-from outlast.config import load_cluster
-from outlast.errors import ConfigError, UnavailableError
-from outlast.experiments.assess.result import differences_of
-from outlast.history._lab_differences import LabDifference
-from outlast.plugins._deployment.model.pgbouncer import pgbouncer_in_lab
-from outlast.plugins._deployment.services import running
-from outlast.plugins._stack import programs
-from outlast.plugins._stack.effective import effective_spec
-from outlast.plugins._stack.fixes import changes_of, with_fix
-from outlast.plugins._stack.reader import read_stack, stack_of
-from outlast.plugins._stack.review import corrected_files, review_files
-from outlast.plugins._stack.versions import patroni_fetch
-from outlast.plugins._stack.versions.newer_settings import leave_out_newer_settings
-from outlast.plugins._stack.versions.patroni_builds import bundled_patroni
-from outlast.plugins._stack.versions.patroni_changes import changed_settings, is_usable
-from outlast.plugins._stack.versions.patroni_fetch import fetch_patroni, patroni_folder
-from outlast.plugins._stack.versions.postgres_features import (
+from outlast._internal.assess.result import differences_of
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.deployment.model.pgbouncer import pgbouncer_in_lab
+from outlast._internal.deployment.services import running
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.as_written.reading.effective import effective_spec
+from outlast._internal.places.as_written.reading.reader import read_stack, stack_of
+from outlast._internal.places.as_written.remedies.fixes import changes_of, with_fix
+from outlast._internal.places.as_written.software import patroni_fetch, programs
+from outlast._internal.places.as_written.software.newer_settings import leave_out_newer_settings
+from outlast._internal.places.as_written.software.patroni_builds import bundled_patroni
+from outlast._internal.places.as_written.software.patroni_changes import changed_settings, is_usable
+from outlast._internal.places.as_written.software.patroni_fetch import fetch_patroni, patroni_folder
+from outlast._internal.places.as_written.software.postgres_features import (
     require_features,
     socket_links,
     substitute_features,
 )
-from outlast.plugins._stack.versions.upgrade import UPGRADE_KEY
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.report._lab_differences import lab_differences_in, run_entries
+from outlast._internal.places.as_written.software.upgrade import UPGRADE_KEY
+from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.results.report.lab_differences import lab_differences_in, run_entries
+from outlast._internal.review.files import corrected_files, review_files
 from outlast.sdk import FindingKind, ObservedSymptom, Remedy
-from outlast.systems.registry import system
 
 EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
 HOSTS = ("db1", "db2", "db3")

@@ -9,9 +9,8 @@ from typing import Any
 import pytest
 from reports import run_of
 
-from outlast.checkers.base import Verdict
-from outlast.config import drill_names, load_cluster, load_drill, split_overrides
-from outlast.experiments.suites.expected import (
+from outlast._internal.base.config import drill_names, load_cluster, load_drill, split_overrides
+from outlast._internal.experiments.suites.expected import (
     FOUND,
     NOT_FOUND,
     TOLD,
@@ -20,13 +19,14 @@ from outlast.experiments.suites.expected import (
     expected_of,
     judged,
 )
-from outlast.experiments.suites.suite import load_suite, suite_names
-from outlast.plugins.postgres.weaknesses import LONG_FORK
-from outlast.report.findings import CheckResult
-from outlast.report.junit import junit
-from outlast.report.run_report import OpCounts, RunReport
-from outlast.report.suite_report import SkippedReport
-from outlast.systems.registry import SYSTEMS
+from outlast._internal.experiments.suites.suite import load_suite, suite_names
+from outlast._internal.lab.interfaces.registry import SYSTEMS
+from outlast._internal.postgres.weaknesses import LONG_FORK
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.junit import junit
+from outlast._internal.results.report.run_report import OpCounts, RunReport
+from outlast._internal.results.report.suite_report import SkippedReport
 
 LOSS = Expected(("lost_writes", "split_brain"), "it loses writes")
 MUST = Expected(LOSS.checks, LOSS.why, must=True)

@@ -8,18 +8,18 @@ from unittest.mock import AsyncMock, Mock, patch
 import pytest
 from rich.console import Console
 
-import outlast.experiments.suites.suite as suite_module
-from outlast.checkers.base import Verdict
-from outlast.clusters.capability_stub import unstarted
-from outlast.config import load_cluster
-from outlast.experiments.suites.labs import SuiteLabs
-from outlast.experiments.suites.suite import Stage, Suite, SuiteCheck, run_suite
-from outlast.history.store import load_run
-from outlast.plugins.postgres.suites.queries import failover_finding
-from outlast.report.terminal import print_brief
-from outlast.run.aborted_runs import Unjudged, code_report
-from outlast.run.cause_rules import explained_again
-from outlast.run.request import RunRequest
+import outlast._internal.experiments.suites.suite as suite_module
+from outlast._internal.base.config import load_cluster
+from outlast._internal.drill.run.aborted_runs import Unjudged, code_report
+from outlast._internal.drill.run.cause_rules import explained_again
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.experiments.suites.labs import SuiteLabs
+from outlast._internal.experiments.suites.suite import Stage, Suite, SuiteCheck, run_suite
+from outlast._internal.lab.clusters.capability_stub import unstarted
+from outlast._internal.postgres.suites.queries import failover_finding
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.store import load_run
+from outlast._internal.results.report.terminal import print_brief
 
 
 def finding_for(took_s, *settings, is_abrupt=True):

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import outlast
-from outlast.config import load_drill
+from outlast._internal.base.config import load_drill
 
 DRILLS = sorted((Path(outlast.__file__).parent / "plugins").glob("*/drills/*/*.yaml"))
 PROMISE = re.compile(

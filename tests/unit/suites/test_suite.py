@@ -13,12 +13,12 @@ import pytest
 from program import outlast_in_process
 from waiting import forever
 
-import outlast.experiments.suites.suite as suite_module
-from outlast.checkers.base import Finding
-from outlast.config import drill_suites, load_drill
-from outlast.errors import ClusterError, ConfigError, HistoryError, HostError, UnavailableError
-from outlast.experiments.suites.labs import SuiteLabs
-from outlast.experiments.suites.suite import (
+import outlast._internal.experiments.suites.suite as suite_module
+from outlast._internal.base.config import drill_suites, load_drill
+from outlast._internal.base.errors import ClusterError, ConfigError, HistoryError, HostError, UnavailableError
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.experiments.suites.labs import SuiteLabs
+from outlast._internal.experiments.suites.suite import (
     Stage,
     Suite,
     SuiteCheck,
@@ -27,11 +27,11 @@ from outlast.experiments.suites.suite import (
     run_suite,
     suite_names,
 )
-from outlast.history.store import load_run
-from outlast.report.junit import junit
-from outlast.report.suite_report import SkippedReport
-from outlast.run.request import RunRequest
-from outlast.systems.safety import Reservable
+from outlast._internal.lab.interfaces.safety import Reservable
+from outlast._internal.results.checkers.base import Finding
+from outlast._internal.results.history.store import load_run
+from outlast._internal.results.report.junit import junit
+from outlast._internal.results.report.suite_report import SkippedReport
 
 
 def test_every_folder_of_drills_is_a_suite_whose_drills_load() -> None:

@@ -10,12 +10,12 @@ from types import SimpleNamespace
 import pytest
 from program import outlast_in_process
 
-from outlast.config.loader import DRILLS
-from outlast.errors import ConfigError
-from outlast.experiments.suites.definition import SUITES, load_suite
-from outlast.experiments.suites.expected import Case, Expected
+from outlast._internal.base.config.loader import DRILLS
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.experiments.suites.definition import SUITES, load_suite
+from outlast._internal.experiments.suites.expected import Case, Expected
 
-CHECKS = "outlast.plugins.postgres.suites.failover:CHECKS"
+CHECKS = "outlast._internal.postgres.suites.failover:CHECKS"
 CASE = "cases:\n  - name: a\n    title: A\n    drill: switchover\n    system: patroni\n"
 
 

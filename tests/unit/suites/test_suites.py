@@ -8,16 +8,16 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from outlast.checkers.base import Verdict
-from outlast.config import load_cluster, load_drill
-from outlast.errors import ClusterError
-from outlast.experiments.suites import toolkit
-from outlast.experiments.suites.suite import load_suite
-from outlast.experiments.suites.toolkit import within_limit
-from outlast.plugins.postgres.suites import application, healthcare_checks, queries
-from outlast.plugins.postgres.suites.healthcare_checks import EXPECTED_ERRORS
-from outlast.plugins.postgres.suites.queries import same_everywhere
-from outlast.systems.base import HasLeaderRecord
+from outlast._internal.base.config import load_cluster, load_drill
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.experiments.suites import toolkit
+from outlast._internal.experiments.suites.suite import load_suite
+from outlast._internal.experiments.suites.toolkit import within_limit
+from outlast._internal.lab.interfaces.base import HasLeaderRecord
+from outlast._internal.postgres.suites import application, healthcare_checks, queries
+from outlast._internal.postgres.suites.healthcare_checks import EXPECTED_ERRORS
+from outlast._internal.postgres.suites.queries import same_everywhere
+from outlast._internal.results.checkers.base import Verdict
 
 
 @pytest.mark.parametrize(

@@ -9,12 +9,12 @@ from unittest.mock import AsyncMock, MagicMock
 
 import pytest
 
-from outlast.config import load_cluster
-from outlast.errors import ClusterError, ConfigError, UnavailableError
-from outlast.plugins.postgres.backups import backup, backups
-from outlast.plugins.postgres.backups.backup import Backup, RecoveryTarget
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.plugins.postgres.servers.settings import server_parameters
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
+from outlast._internal.postgres.backups import backup, backups
+from outlast._internal.postgres.backups.backup import Backup, RecoveryTarget
+from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.postgres.servers.settings import server_parameters
 
 FOLDER = Path("/state/labs/one")
 NOW = datetime(2026, 1, 2, 12, tzinfo=UTC)

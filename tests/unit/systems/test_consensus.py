@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from outlast import extras
-from outlast.config import load_cluster
-from outlast.errors import UnavailableError
-from outlast.plugins.etcd import cluster as etcd
-from outlast.plugins.etcd.member import etcd_program
-from outlast.plugins.raftlog import settings, system
-from outlast.systems.members import MemberLook, _missing, newest_leader
+from outlast._internal.base import extras
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.interfaces.members import MemberLook, _missing, newest_leader
+from outlast._internal.systems.etcd import cluster as etcd
+from outlast._internal.systems.etcd.member import etcd_program
+from outlast._internal.systems.raftlog import settings, system
 
 
 def look(

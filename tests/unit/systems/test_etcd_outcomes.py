@@ -7,16 +7,16 @@ from unittest.mock import AsyncMock, MagicMock, Mock
 
 import pytest
 
-from outlast.checkers.base import Verdict
-from outlast.config import load_cluster
-from outlast.errors import ClusterError
-from outlast.history.op import Outcome
-from outlast.plugins.etcd import exporter, suite
-from outlast.plugins.etcd.client import EtcdLog
-from outlast.plugins.etcd.cluster import EtcdCluster
-from outlast.systems import http
-from outlast.workloads.base import Invocation
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.drill.workloads.base import Invocation
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.lab.interfaces import http
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.systems.etcd import exporter, suite
+from outlast._internal.systems.etcd.client import EtcdLog
+from outlast._internal.systems.etcd.cluster import EtcdCluster
 
 
 @pytest.mark.parametrize(

@@ -6,20 +6,20 @@ from dataclasses import replace
 
 import pytest
 
-from outlast.clusters.capability_stub import unstarted
-from outlast.config import ClusterSpec, load_cluster
-from outlast.config.loader import load_drill_to_run, preset_names
-from outlast.config.writing import written_drill
-from outlast.errors import ConfigError
-from outlast.experiments.assess.experiment import experiment_of, under_remedy
-from outlast.history.assessment import FindingKind
-from outlast.plugins.patroni.failures import replication_mode
-from outlast.run.load import CLIENT_HOST
-from outlast.run.prepare import plan_drill
-from outlast.run.timeline_fit import check_timeline_fits
-from outlast.systems.assessment import FailureMode, ObservedSymptom
-from outlast.systems.programs import missing
-from outlast.systems.registry import system
+from outlast._internal.assess.experiment import experiment_of, under_remedy
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.base.config.loader import load_drill_to_run, preset_names
+from outlast._internal.base.config.writing import written_drill
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.run.load import CLIENT_HOST
+from outlast._internal.drill.run.prepare import plan_drill
+from outlast._internal.drill.run.timeline_fit import check_timeline_fits
+from outlast._internal.lab.clusters.capability_stub import unstarted
+from outlast._internal.lab.interfaces.assessment import FailureMode, ObservedSymptom
+from outlast._internal.lab.interfaces.programs import missing
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.assessment import FindingKind
+from outlast._internal.systems.patroni.failures import replication_mode
 
 MANAGERS = ("patroni", "pg_auto_failover", "repmgr", "pgpool", "streaming")
 CLUSTERS = [

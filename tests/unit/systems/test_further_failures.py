@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 from advised_clusters import findings, printed_settings, write_cluster
 
-from outlast.config import ClusterSpec, load_cluster
-from outlast.history.assessment import FindingKind
-from outlast.plugins._stack.observed import wal_bytes_per_s
-from outlast.plugins._stack.reader import stack_of
-from outlast.systems.assessment import FailureMode, ObservedSymptom
-from outlast.systems.registry import system
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.lab.interfaces.assessment import FailureMode, ObservedSymptom
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.as_written.production.observed import wal_bytes_per_s
+from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.results.history.assessment import FindingKind
 
 ROOT = Path(__file__).parents[3]
 

@@ -8,7 +8,7 @@ import time
 import pytest
 from waiting import forever
 
-from outlast.systems.http import keep_alive, request
+from outlast._internal.lab.interfaces.http import keep_alive, request
 
 
 async def serve(answer: bytes, *, closes: bool) -> tuple[asyncio.Server, int]:

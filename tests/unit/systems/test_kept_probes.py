@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from outlast.systems._kept_probes import keeping_probes, probe
+from outlast._internal.lab.interfaces.kept_probes import keeping_probes, probe
 
 
 class Server:

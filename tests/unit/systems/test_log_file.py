@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from outlast.plugins.postgres.servers.server import LOG, conninfo, log_file
+from outlast._internal.postgres.servers.server import LOG, conninfo, log_file
 
 
 @pytest.mark.parametrize(

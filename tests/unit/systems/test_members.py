@@ -8,17 +8,17 @@ from typing import cast
 
 import pytest
 
-from outlast.clusters.observation import Observer
-from outlast.config import load_cluster
-from outlast.config.cluster import NodeSpec
-from outlast.faults.process.process_signal import has_manager, process_name
-from outlast.history.history import NodeObservation
-from outlast.hosts.base import Lab
-from outlast.systems.base import Cluster, ClusterView
-from outlast.systems.credentials import Credentials
-from outlast.systems.members import MemberCluster, MemberLook
-from outlast.systems.wait import wait_for
-from outlast.testing.fake_host import FakeLab
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.cluster import NodeSpec
+from outlast._internal.drill.faults.process.process_signal import has_manager, process_name
+from outlast._internal.lab.clusters.observation import Observer
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.members import MemberCluster, MemberLook
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.results.history.history import NodeObservation
+from outlast._internal.testing.fake_host import FakeLab
 
 FIRST, SECOND, THIRD = "etcd-node-1", "etcd-node-2", "etcd-node-3"
 

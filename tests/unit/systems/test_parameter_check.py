@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from outlast.config import ClusterSpec, load_cluster
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.plugins.postgres.builds.provisioning import preloaded_libraries
-from outlast.plugins.postgres.servers import parameter_check
-from outlast.plugins.postgres.servers.parameter_check import refused_parameters
-from outlast.plugins.postgres.servers.settings import server_parameters
-from outlast.systems.registry import system
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.postgres.builds.provisioning import preloaded_libraries
+from outlast._internal.postgres.servers import parameter_check
+from outlast._internal.postgres.servers.parameter_check import refused_parameters
+from outlast._internal.postgres.servers.settings import server_parameters
 
 
 def spec_with(preset: str = "streaming", **parameters: str | int) -> ClusterSpec:

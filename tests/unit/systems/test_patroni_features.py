@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from outlast.config import ClusterSpec, load_cluster
-from outlast.errors import UnavailableError
-from outlast.plugins.patroni.features import QUORUM, RACE_BACKOFF, require
-from outlast.plugins.patroni.system import SYSTEM
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.systems.patroni.features import QUORUM, RACE_BACKOFF, require
+from outlast._internal.systems.patroni.system import SYSTEM
 
 
 def built(folder: Path, version: str, source: str | None = None, *settings: str) -> ClusterSpec:

@@ -7,10 +7,10 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from outlast.errors import StalledError
-from outlast.plugins.patroni.cluster import PatroniCluster
-from outlast.plugins.patroni.rest import PatroniApi, raise_if_unfinished
-from outlast.systems import http
+from outlast._internal.base.errors import StalledError
+from outlast._internal.lab.interfaces import http
+from outlast._internal.systems.patroni.cluster import PatroniCluster
+from outlast._internal.systems.patroni.rest import PatroniApi, raise_if_unfinished
 
 
 @pytest.mark.parametrize("body", ["Switchover status unknown", "Failover failed", "restart failed"])

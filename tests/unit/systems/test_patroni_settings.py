@@ -10,15 +10,15 @@ from unittest.mock import AsyncMock
 import pytest
 from patroni.dcs import Member
 
-from outlast.config import ClusterSpec
-from outlast.plugins.patroni import exporter, settings
-from outlast.plugins.patroni.servers import Look, PatroniServers
-from outlast.plugins.patroni.system import SYSTEM
-from outlast.plugins.patroni.watchdog import read_orders
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.plugins.postgres.servers.views import ServerView, StandbyView
-from outlast.systems.credentials import Credentials
-from outlast.testing.fake_host import FakeHost
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.postgres.servers.views import ServerView, StandbyView
+from outlast._internal.systems.patroni import exporter, settings
+from outlast._internal.systems.patroni.servers import Look, PatroniServers
+from outlast._internal.systems.patroni.system import SYSTEM
+from outlast._internal.systems.patroni.watchdog import read_orders
+from outlast._internal.testing.fake_host import FakeHost
 
 WORDS = Credentials(dict.fromkeys(("postgres", "replicator", "patroni", "appuser"), "word"), Path("pgpass"))
 

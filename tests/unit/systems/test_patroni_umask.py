@@ -11,8 +11,8 @@ import pytest
 PATRONI_YML = Path(__file__).parents[3] / "examples/imports/compose/patroni.yml"
 SCRIPT = """
 import asyncio, os, sys
-from outlast.experiments.assess.assessor import AssessmentRequest, Assessor
-from outlast.plugins._stack.subject import read_subject
+from outlast._internal.assess.assessor import AssessmentRequest, Assessor
+from outlast._internal.assess.sources.subject import read_subject
 
 os.umask(0o022)
 subject = asyncio.run(read_subject([sys.argv[1]], settings=["patroni.failsafe_mode=true"]))

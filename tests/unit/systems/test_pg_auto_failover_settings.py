@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from outlast.config import load_cluster
-from outlast.plugins.pg_auto_failover import fast_forward_fix, keeper, settings
-from outlast.plugins.pg_auto_failover.cluster import PgAutoFailoverCluster
-from outlast.systems.base import CAPABILITIES, HasConsensus
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.interfaces.base import CAPABILITIES, HasConsensus
+from outlast._internal.systems.pg_auto_failover import fast_forward_fix, keeper, settings
+from outlast._internal.systems.pg_auto_failover.cluster import PgAutoFailoverCluster
 
 PRESET = "pg_auto_failover"
 

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from outlast.cli.operate.balancers import spelled
-from outlast.config import ClusterSpec, load_cluster
-from outlast.hosts.base import Completed, Program
-from outlast.plugins.pgpool import settings
-from outlast.plugins.pgpool.pcp import Pcp, PcpError
-from outlast.plugins.pgpool.system import PgpoolSystem
-from outlast.systems.credentials import Credentials
-from outlast.testing.fake_host import FakeHost
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.frontends.cli.operate.balancers import spelled
+from outlast._internal.lab.hosts.base import Completed, Program
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.systems.pgpool import settings
+from outlast._internal.systems.pgpool.pcp import Pcp, PcpError
+from outlast._internal.systems.pgpool.system import PgpoolSystem
+from outlast._internal.testing.fake_host import FakeHost
 
 SECRETS = {
     user: f"secret-of-{user}" for user in ("postgres", "appuser", settings.PCP_USER, settings.AGENT_USER)
@@ -107,7 +107,9 @@ class ToolHost(FakeHost):
 
 @pytest.fixture(autouse=True)
 def _tools(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("outlast.plugins.pgpool.pcp.program", lambda name, _image: f"/usr/sbin/{name}")
+    monkeypatch.setattr(
+        "outlast._internal.systems.pgpool.pcp.program", lambda name, _image: f"/usr/sbin/{name}"
+    )
 
 
 async def test_backends_are_parsed_from_pcp_output() -> None:

@@ -9,14 +9,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from outlast.clusters.exports import config_files
-from outlast.config import load_cluster
-from outlast.errors import ConfigError, UnavailableError
-from outlast.plugins.compose.export.project import compose_project
-from outlast.plugins.pgpool import agent_protocol, lease, settings
-from outlast.plugins.pgpool.system import PgpoolSystem
-from outlast.plugins.postgres.servers.settings import server_parameters
-from outlast.plugins.streaming.leadership import Leadership, Record
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.lab.clusters.exports import config_files
+from outlast._internal.monitoring.compose_export.project import compose_project
+from outlast._internal.postgres.servers.settings import server_parameters
+from outlast._internal.systems.pgpool import agent_protocol, lease, settings
+from outlast._internal.systems.pgpool.system import PgpoolSystem
+from outlast._internal.systems.streaming.leadership import Leadership, Record
 
 
 @pytest.mark.parametrize(

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from outlast.config.loader import load_cluster
-from outlast.errors import UnavailableError
-from outlast.plugins.pg_auto_failover import keeper
-from outlast.plugins.pgpool import agent_protocol, command, export, releases, settings
-from outlast.plugins.pgpool.system import SYSTEM
-from outlast.plugins.streaming.leadership import Leadership, Record
+from outlast._internal.base.config.loader import load_cluster
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.systems.pg_auto_failover import keeper
+from outlast._internal.systems.pgpool import agent_protocol, command, export, releases, settings
+from outlast._internal.systems.pgpool.system import SYSTEM
+from outlast._internal.systems.streaming.leadership import Leadership, Record
 
 RENAMED = {"socket_dir", "unix_socket_directories", "delegate_IP", "delegate_ip", "logdir", "work_dir"}
 

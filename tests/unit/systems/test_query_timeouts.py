@@ -8,7 +8,7 @@ from typing import Any, cast
 
 import pytest
 
-from outlast.plugins.postgres.servers.views import Connection, within
+from outlast._internal.postgres.servers.views import Connection, within
 
 
 class Silent:

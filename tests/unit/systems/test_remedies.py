@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
-from outlast.clusters.spec_refusal import spec_refusal
-from outlast.config import ClusterSpec, load_cluster
-from outlast.history.assessment import FindingKind
-from outlast.plugins.postgres.remedies import with_settings
-from outlast.systems.assessment import ObservedSymptom
-from outlast.systems.registry import system
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.lab.clusters.spec_refusal import spec_refusal
+from outlast._internal.lab.interfaces.assessment import ObservedSymptom
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres.remedies import with_settings
+from outlast._internal.results.history.assessment import FindingKind
 
 LOST, TWO, SLOW = FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS, FindingKind.SLOW_RECOVERY
 

@@ -7,9 +7,9 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from outlast.config import load_cluster
-from outlast.plugins.repmgr import settings
-from outlast.plugins.repmgr.member import RepmgrMember
+from outlast._internal.base.config import load_cluster
+from outlast._internal.systems.repmgr import settings
+from outlast._internal.systems.repmgr.member import RepmgrMember
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,7 @@
 import asyncio
 from types import SimpleNamespace
 
-from outlast.plugins.postgres._features.replication import logical_slot_again, logical_slots
+from outlast._internal.postgres.features.replication import logical_slot_again, logical_slots
 
 
 def primary_at(position):

@@ -1,6 +1,6 @@
 """A lab starts from a copy only if that is complete."""
 
-from outlast.systems._start_copy import StartCopy
+from outlast._internal.lab.interfaces.start_copy import StartCopy
 
 
 def test_the_first_copy_is_kept(tmp_path):

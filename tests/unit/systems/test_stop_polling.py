@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 
-from outlast.systems import wait
+from outlast._internal.lab.interfaces import wait
 
 
 async def test_a_task_that_swallows_a_cancellation_is_cancelled_again(monkeypatch):

@@ -8,15 +8,20 @@ from pathlib import Path
 import pytest
 from waiting import for_s, until_async
 
-from outlast.config import ClusterSpec, load_cluster
-from outlast.errors import ClusterError, HostError
-from outlast.plugins.streaming import settings
-from outlast.plugins.streaming.cluster import StreamingCluster
-from outlast.plugins.streaming.leadership import Leadership, Record
-from outlast.plugins.streaming.operator import trouble
-from outlast.plugins.streaming.promotion import Held, choose, needs_catch_up, synchronous_standby_names
-from outlast.systems.base import ClusterView, NodeView, OperatedByHand, Role
-from outlast.systems.registry import system as registered_system
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.lab.interfaces.base import ClusterView, NodeView, OperatedByHand, Role
+from outlast._internal.lab.interfaces.registry import system as registered_system
+from outlast._internal.systems.streaming import settings
+from outlast._internal.systems.streaming.cluster import StreamingCluster
+from outlast._internal.systems.streaming.leadership import Leadership, Record
+from outlast._internal.systems.streaming.operator import trouble
+from outlast._internal.systems.streaming.promotion import (
+    Held,
+    choose,
+    needs_catch_up,
+    synchronous_standby_names,
+)
 
 
 def test_the_top_candidate_catches_up_from_a_standby_that_is_ahead() -> None:

@@ -6,21 +6,21 @@ from functools import cache
 import pytest
 from scripted_labs import Happening, report_of
 
-from outlast.checkers.base import Verdict, worst
-from outlast.config import load_cluster
-from outlast.config.loader import stored_drill
-from outlast.errors import UnavailableError
-from outlast.experiments.assess import assessor, result
-from outlast.experiments.assess._selection import FailureSelection
-from outlast.experiments.assess.cases import Confirmed, FailureCase, Proof, Suspicion, combination, grouped
-from outlast.experiments.assess.experiment import Experiment
-from outlast.experiments.assess.outcome import RunOutcome, Sighting, outcome_of
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.history._lab_differences import LabDifference
-from outlast.history._review import ReviewItem
-from outlast.history.assessment import FindingKind, RecoveryObjectives, TriedRemedy
-from outlast.systems.assessment import FailureMode, Remedy
-from outlast.systems.registry import system
+from outlast._internal.assess import assessor, result
+from outlast._internal.assess.cases import Confirmed, FailureCase, Proof, Suspicion, combination, grouped
+from outlast._internal.assess.experiment import Experiment
+from outlast._internal.assess.outcome import RunOutcome, Sighting, outcome_of
+from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.interfaces.assessment import FailureMode, Remedy
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.checkers.base import Verdict, worst
+from outlast._internal.results.history.assessment import FindingKind, RecoveryObjectives, TriedRemedy
+from outlast._internal.results.history.review import ReviewItem
 
 LOSS, SPLIT, SLOW = FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS, FindingKind.SLOW_RECOVERY
 NO_FAILOVER, NO_REJOIN = FindingKind.NO_FAILOVER, FindingKind.NO_REJOIN
@@ -312,7 +312,7 @@ def test_an_invalid_run_proves_nothing_even_if_its_checks_passed():
     ("until_s", "ended", "unaided"), [(22, True, True), (30, True, False), (22, False, False)]
 )
 def test_an_outage_is_a_recovery_time_only_if_it_ended_before_any_heal(monkeypatch, until_s, ended, unaided):
-    monkeypatch.setattr("outlast.experiments.assess.outcome.timeline_of", lambda *_: ())
+    monkeypatch.setattr("outlast._internal.assess.outcome.timeline_of", lambda *_: ())
     shown = outcome(
         Happening(two_writers_s=1, outage_s=20),
         checks={"outage": {"evidence": [{"details": {"until_s": until_s, "ended": ended}}]}},
@@ -325,7 +325,7 @@ def test_an_outage_is_a_recovery_time_only_if_it_ended_before_any_heal(monkeypat
     ("unaided", "sequential", "ended"), [(True, True, False), (False, True, False), (False, False, True)]
 )
 def test_an_outage_that_the_next_step_ended_did_not_end_by_itself(monkeypatch, unaided, sequential, ended):
-    monkeypatch.setattr("outlast.experiments.assess.outcome.timeline_of", lambda *_: ())
+    monkeypatch.setattr("outlast._internal.assess.outcome.timeline_of", lambda *_: ())
     steps = replace(experiment(), drill=replace(experiment().drill, unaided=unaided, sequential=sequential))
     details = {"until_s": 22, "ended": True, "later_step": "switchover"}
     shown = outcome(Happening(outage_s=20), steps, checks={"outage": {"evidence": [{"details": details}]}})
@@ -341,7 +341,7 @@ def test_an_outage_that_the_next_step_ended_did_not_end_by_itself(monkeypatch, u
 def test_a_sequence_is_judged_on_the_recovery_after_its_last_healing(
     monkeypatch, healed_s, overload, expected, recovery_s
 ):
-    monkeypatch.setattr("outlast.experiments.assess.outcome.timeline_of", lambda *_: ())
+    monkeypatch.setattr("outlast._internal.assess.outcome.timeline_of", lambda *_: ())
     sequence = replace(experiment(faults=2), _after_healing_s=5)
     faults = [{"at_s": 1.0, "healed_s": 3.0}, {"at_s": 2.0, "healed_s": healed_s}]
     shown = outcome(Happening(outage_s=9), sequence, faults=faults, lateness={"too_busy": overload})
@@ -381,7 +381,7 @@ def test_a_brief_fault_must_be_tolerated(outage_s):
 def test_a_long_outage_in_a_brief_fault_is_a_demotion_only_if_the_primary_was_disturbed(
     monkeypatch, target, roles, kind
 ):
-    monkeypatch.setattr("outlast.experiments.assess.outcome.timeline_of", lambda *_: ())
+    monkeypatch.setattr("outlast._internal.assess.outcome.timeline_of", lambda *_: ())
     shown = outcome(
         Happening(failover=False, outage_s=20),
         replace(experiment(faults=2, tolerated=True), _after_healing_s=10),

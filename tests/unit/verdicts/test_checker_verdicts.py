@@ -6,13 +6,13 @@ import numpy as np
 import pytest
 from histories import Row, Story, content, fault, refused, s, seen, steady
 
-from outlast.checkers.availability.outage import Outage, availability
-from outlast.checkers.combined import Combined
-from outlast.checkers.durability.lost_writes import LostWrites
-from outlast.checkers.durability.replicas_equal import ReplicasEqual
-from outlast.checkers.durability.split_brain import SplitBrain, two_writers
-from outlast.history._connections import ConnectionAttempt
-from outlast.history.op import Outcome
+from outlast._internal.results.checkers.availability.outage import Outage, availability
+from outlast._internal.results.checkers.combined import Combined
+from outlast._internal.results.checkers.durability.lost_writes import LostWrites
+from outlast._internal.results.checkers.durability.replicas_equal import ReplicasEqual
+from outlast._internal.results.checkers.durability.split_brain import SplitBrain, two_writers
+from outlast._internal.results.history.connections import ConnectionAttempt
+from outlast._internal.results.history.op import Outcome
 
 
 def down(from_s, until_s, *faults):

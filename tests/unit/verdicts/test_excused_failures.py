@@ -7,15 +7,15 @@ import pytest
 from histories import Story, fault, s, steady
 from reports import run_of
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.fault_effects import FaultEffects, unless_unhealed
-from outlast.checkers.overload import TOO_BUSY, AsPlanned, excused, too_busy, unsent_share
-from outlast.experiments.suites.expected import Expected, judged
-from outlast.history.history import Ending
-from outlast.history.lateness import Lateness
-from outlast.history.op import UNSENT, Outcome
-from outlast.report.findings import CheckResult
-from outlast.report.run_report import OpCounts
+from outlast._internal.experiments.suites.expected import Expected, judged
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.fault_effects import FaultEffects, unless_unhealed
+from outlast._internal.results.checkers.overload import TOO_BUSY, AsPlanned, excused, too_busy, unsent_share
+from outlast._internal.results.history.history import Ending
+from outlast._internal.results.history.lateness import Lateness
+from outlast._internal.results.history.op import UNSENT, Outcome
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.run_report import OpCounts
 
 HEALED = replace(fault(1), healing_ns=s(2), healed_ns=s(2))
 UNHEALED = replace(fault(1), healing_ns=s(4))

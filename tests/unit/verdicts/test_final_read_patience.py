@@ -6,11 +6,11 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from outlast import timeout_scaling
-from outlast.errors import ClusterError
-from outlast.plugins.postgres.clients import sql_final_read
-from outlast.systems import wait
-from outlast.units import NS_PER_S
+from outlast._internal.base import timeout_scaling
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.lab.interfaces import wait
+from outlast._internal.postgres.clients import sql_final_read
 
 
 @pytest.mark.parametrize(("recovered", "waited_s"), [(False, 10), (True, 480)])

@@ -11,16 +11,16 @@ import pytest
 from program import outlast_in_process
 from sound_files import write
 
-from outlast.config import load_cluster
-from outlast.plugins.attached._assess import reading
-from outlast.plugins.attached._assess.drills import for_attached, harshness, on_lab
-from outlast.plugins.attached._assess.in_place import InPlace, _is_safe
-from outlast.plugins.attached._assess.reading import _as_deployed, _digest_of_files
-from outlast.plugins.attached.spec import AttachedNode, AttachedSpec
-from outlast.plugins.patroni.attachment import PatroniManager
-from outlast.plugins.postgres.importers._assessed_cluster import AssessedCluster
-from outlast.systems.http import Answer
-from outlast.systems.registry import system
+from outlast._internal.assess.attached import reading
+from outlast._internal.assess.attached.drills import for_attached, harshness, on_lab
+from outlast._internal.assess.attached.in_place import InPlace, _is_safe
+from outlast._internal.assess.attached.reading import _as_deployed, _digest_of_files
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.interfaces.http import Answer
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.attached.spec import AttachedNode, AttachedSpec
+from outlast._internal.systems.patroni.attachment import PatroniManager
+from outlast._internal.translate.assessed_cluster import AssessedCluster
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,7 @@
 import pytest
 from histories import s
 
-from outlast.plugins.postgres._application.process_work import ProcessWork
+from outlast._internal.postgres.application.process_work import ProcessWork
 
 
 def connections(process, count, replies, opened=0, pid=1):

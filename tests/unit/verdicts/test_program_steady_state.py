@@ -6,10 +6,16 @@ import pytest
 from histories import s
 from program_runs import BEFORE, QUICK, during, program
 
-from outlast.checkers._programs.downtime import ProgramOutage
-from outlast.checkers._programs.losses import SqlChecks
-from outlast.history._programs import IdComparison
-from outlast.history._steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait, SteadyState
+from outlast._internal.results.checkers.programs.downtime import ProgramOutage
+from outlast._internal.results.checkers.programs.losses import SqlChecks
+from outlast._internal.results.history.programs import IdComparison
+from outlast._internal.results.history.steady_state import (
+    ErrorSeries,
+    PartKind,
+    ProgramPart,
+    SocketWait,
+    SteadyState,
+)
 
 WRITABLE = tuple(map(s, during((0, 5), (10, 30), every=1)))
 

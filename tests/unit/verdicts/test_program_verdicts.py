@@ -7,15 +7,15 @@ import pytest
 from histories import s
 from program_runs import ALWAYS, BEFORE, QUICK, SHORT, SLOW, during, program
 
-from outlast.checkers._programs.checks import CHECKS
-from outlast.checkers._programs.downtime import ProgramOutage, _is_steady, _pause_ns
-from outlast.checkers._programs.losses import ProgramLosses, ProgramSplitBrain, SqlChecks
-from outlast.checkers._programs.requests import OnProgram, record_of
-from outlast.checkers.availability.unexpected_errors import ErrorsOutside
-from outlast.checkers.definition import Terms
-from outlast.config.loader import stored_drill
-from outlast.history._programs import IdComparison, ProgramRecord
-from outlast.history.op import Outcome
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.results.checkers.availability.unexpected_errors import ErrorsOutside
+from outlast._internal.results.checkers.definition import Terms
+from outlast._internal.results.checkers.programs.checks import CHECKS
+from outlast._internal.results.checkers.programs.downtime import ProgramOutage, _is_steady, _pause_ns
+from outlast._internal.results.checkers.programs.losses import ProgramLosses, ProgramSplitBrain, SqlChecks
+from outlast._internal.results.checkers.programs.requests import OnProgram, record_of
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.programs import IdComparison, ProgramRecord
 
 UNTIL_12 = during((0, 12))
 DOWNTIME = {

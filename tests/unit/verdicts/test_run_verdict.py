@@ -8,20 +8,20 @@ from unittest.mock import AsyncMock
 import pytest
 from histories import Story, fault, refused, s, seen, steady
 
-from outlast.checkers._lab_differences import difference_findings, unless_lacking
-from outlast.checkers.base import Finding, Verdict, run_checker, worst
-from outlast.checkers.durability.lost_writes import LostWrites
-from outlast.config import load_cluster, to_document
-from outlast.config.loader import stored_drill
-from outlast.errors import ClusterError
-from outlast.history._programs import ProgramRecord
-from outlast.history.lateness import Lateness
-from outlast.history.store import RunDocument
-from outlast.report.findings import finding_document
-from outlast.run import conclude
-from outlast.run.prepare import PreparedDrill
-from outlast.run.request import RunRequest
-from outlast.run.stated_limits import judgeable, unjudged_limits
+from outlast._internal.base.config import load_cluster, to_document
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.drill.run import conclude
+from outlast._internal.drill.run.prepare import PreparedDrill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.drill.run.stated_limits import judgeable, unjudged_limits
+from outlast._internal.results.checkers.base import Finding, Verdict, run_checker, worst
+from outlast._internal.results.checkers.durability.lost_writes import LostWrites
+from outlast._internal.results.checkers.lab_differences import difference_findings, unless_lacking
+from outlast._internal.results.history.lateness import Lateness
+from outlast._internal.results.history.programs import ProgramRecord
+from outlast._internal.results.history.store import RunDocument
+from outlast._internal.results.report.findings import finding_document
 
 HEALTHY = Story(steady(0, 10)).history()
 LOSSY = Story(steady(0, 10), values=list(range(1, 100))).history()

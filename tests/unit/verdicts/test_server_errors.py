@@ -3,7 +3,7 @@
 import pytest
 from histories import s
 
-from outlast.plugins.postgres._application.server_errors import ServerErrors, errors_in
+from outlast._internal.postgres.application.server_errors import ServerErrors, errors_in
 
 READ_ONLY = "cannot execute INSERT in a read-only transaction"
 

@@ -14,10 +14,10 @@ with warnings.catch_warnings():  # starlette prefers a client that some distribu
     warnings.simplefilter("ignore")
     from starlette.testclient import TestClient
 
-from outlast.hosts.state import labs_folder, runs_folder
-from outlast.web.app import make_app
-from outlast.web.guard import Guard
-from outlast.web.server import read_token
+from outlast._internal.frontends.web.app import make_app
+from outlast._internal.frontends.web.guard import Guard
+from outlast._internal.frontends.web.server import read_token
+from outlast._internal.lab.hosts.state import labs_folder, runs_folder
 
 TOKEN = "a-token-of-this-test"
 
@@ -152,7 +152,7 @@ def test_an_unfinished_run_is_not_listed(client: TestClient) -> None:
 
 
 def test_a_token_file_must_be_private_and_hold_a_valid_token(tmp_path: Path) -> None:
-    from outlast.errors import ConfigError
+    from outlast._internal.base.errors import ConfigError
 
     file = tmp_path / "token"
     for text, mode in (

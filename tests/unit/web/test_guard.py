@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from starlette.requests import Request
 
-from outlast.web.guard import SESSIONS_MAX, Guard
+from outlast._internal.frontends.web.guard import SESSIONS_MAX, Guard
 
 TOKEN = "a-token-of-this-test"
 JSON = {"content-type": "application/json"}

@@ -9,13 +9,13 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from outlast.clusters import lookup
-from outlast.config import load_cluster
-from outlast.history.live import Live
-from outlast.net.base import Conditions, Rule
-from outlast.systems.base import Cluster, NodeView, Role
-from outlast.web.lab_snapshot import LabSnapshot, NodeSnapshot, OpenFault, log_entries
-from outlast.web.lab_watch import LabWatch, link_states
+from outlast._internal.base.config import load_cluster
+from outlast._internal.frontends.web.lab_snapshot import LabSnapshot, NodeSnapshot, OpenFault, log_entries
+from outlast._internal.frontends.web.lab_watch import LabWatch, link_states
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.interfaces.base import Cluster, NodeView, Role
+from outlast._internal.lab.net.base import Conditions, Rule
+from outlast._internal.results.history.live import Live
 
 LAB = LabSnapshot(
     "lab",

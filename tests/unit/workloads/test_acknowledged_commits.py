@@ -4,12 +4,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from outlast.history.history import FaultRecord
-from outlast.plugins.postgres._application import commits
-from outlast.plugins.postgres._application.commits import Ack, TermCommits, Transaction, without_recommitted
-from outlast.plugins.postgres._application.sampling import PrimarySample, Term
-from outlast.plugins.postgres._application.tables import Author, Written
-from outlast.plugins.postgres._application.wal import Commit
+from outlast._internal.postgres.application import commits
+from outlast._internal.postgres.application.commits import Ack, TermCommits, Transaction, without_recommitted
+from outlast._internal.postgres.application.sampling import PrimarySample, Term
+from outlast._internal.postgres.application.tables import Author, Written
+from outlast._internal.postgres.application.wal import Commit
+from outlast._internal.results.history.history import FaultRecord
 
 TICK, XID, LSN = 100_000_000, 7, 500
 

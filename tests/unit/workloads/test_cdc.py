@@ -4,11 +4,11 @@ import struct
 
 import pytest
 
-from outlast.config import load_cluster
-from outlast.errors import UnavailableError
-from outlast.history.changes import RowDelivered
-from outlast.plugins.postgres.workloads.cdc.consumer import PgoutputDecoder
-from outlast.plugins.postgres.workloads.cdc.workload import CdcWorkload
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.postgres.workloads.cdc.consumer import PgoutputDecoder
+from outlast._internal.postgres.workloads.cdc.workload import CdcWorkload
+from outlast._internal.results.history.changes import RowDelivered
 
 DATA = b"w" + bytes(24)
 

@@ -8,10 +8,10 @@ from typing import Any, cast
 
 import pytest
 
-from outlast.errors import ConfigError
-from outlast.systems import credentials
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import close_client
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.protocol_client import close_client
+from outlast._internal.lab.interfaces import credentials
 
 
 def test_a_client_reads_each_password_of_its_lab(tmp_path: Path) -> None:

@@ -8,9 +8,9 @@ from random import Random
 
 import pytest
 
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.clients.endpoints import endpoints
-from outlast.workloads import WORKLOADS, AppendWorkload, WorkerConfig, split
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.workloads import WORKLOADS, AppendWorkload, WorkerConfig, split
+from outlast._internal.postgres.clients.endpoints import endpoints
 
 
 def config(dsn: str = "host=10.0.0.1", **given: object) -> WorkerConfig:

@@ -6,9 +6,9 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from outlast.checkers._programs.advice import DEAD_HOST, advice
-from outlast.plugins.postgres._application.activity import ActivityWatch
-from outlast.plugins.postgres._application.drivers import drivers_of
+from outlast._internal.postgres.application.activity import ActivityWatch
+from outlast._internal.postgres.application.drivers import drivers_of
+from outlast._internal.results.checkers.programs.advice import DEAD_HOST, advice
 
 
 def drivers_after(imports: str, folder) -> set[str]:

@@ -8,14 +8,14 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from outlast.config.drill import ClientsSpec, WorkloadSpec
-from outlast.errors import ConfigError, UnavailableError
-from outlast.plugins.postgres.workloads.drivers import load
-from outlast.plugins.postgres.workloads.drivers.kit import KIT, SETUPS
-from outlast.plugins.postgres.workloads.drivers.toolchains import build, toolchain
-from outlast.plugins.postgres.workloads.drivers.workload import chosen_setups
-from outlast.workloads import WORKLOADS
-from outlast.workloads.base import with_defaults
+from outlast._internal.base.config.drill import ClientsSpec, WorkloadSpec
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.base import with_defaults
+from outlast._internal.postgres.workloads.drivers import load
+from outlast._internal.postgres.workloads.drivers.kit import KIT, SETUPS
+from outlast._internal.postgres.workloads.drivers.toolchains import build, toolchain
+from outlast._internal.postgres.workloads.drivers.workload import chosen_setups
 
 GO_DRIVERS = [driver for driver in KIT if driver.language == "Go"]
 

@@ -11,16 +11,16 @@ import pytest
 from rich.console import Console
 from tests.support.waiting import until
 
-from outlast._secrets import redacted_command, redacted_value
-from outlast.errors import ConfigError
-from outlast.history._http import RequestCounts, requests_to
-from outlast.history.reading import read_recent
-from outlast.plugins.postgres._application.environment import check_runnable
-from outlast.plugins.postgres._application.http_client import HttpClient
-from outlast.plugins.postgres._application.http_start import check_ports_free, unready
-from outlast.plugins.postgres._application.settings import COMMAND, ProgramSettings
-from outlast.report.lines import Lines
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.secrets import redacted_command, redacted_value
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.application.environment import check_runnable
+from outlast._internal.postgres.application.http_client import HttpClient
+from outlast._internal.postgres.application.http_start import check_ports_free, unready
+from outlast._internal.postgres.application.settings import COMMAND, ProgramSettings
+from outlast._internal.results.history.http import RequestCounts, requests_to
+from outlast._internal.results.history.reading import read_recent
+from outlast._internal.results.report.lines import Lines
 
 URL = "http://localhost:8000/orders"
 

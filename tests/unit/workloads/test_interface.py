@@ -12,18 +12,18 @@ from typing import Any, cast
 import numpy as np
 import pytest
 
-from outlast.config import DrillSpec, load_cluster
-from outlast.errors import ConfigError, UnavailableError
-from outlast.history.history import FinalRead, NodeContent
-from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.plugins.postgres.workloads.program import ProgramWorkload
-from outlast.run.final_read import final_reader
-from outlast.run.prepare import check_workloads, plan_drill
-from outlast.timeout_scaling import scaled
-from outlast.workloads import WORKLOADS, Workload
-from outlast.workloads.base import FinishedLoad, numbered_invocations
-from outlast.workloads.protocol_registry import spoken
-from outlast.workloads.routed import RoutedWorkload
+from outlast._internal.base.config import DrillSpec, load_cluster
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.run.final_read import final_reader
+from outlast._internal.drill.run.prepare import check_workloads, plan_drill
+from outlast._internal.drill.workloads import WORKLOADS, Workload
+from outlast._internal.drill.workloads.base import FinishedLoad, numbered_invocations
+from outlast._internal.drill.workloads.protocol_registry import spoken
+from outlast._internal.drill.workloads.routed import RoutedWorkload
+from outlast._internal.postgres.workloads.base import SqlWorkload
+from outlast._internal.postgres.workloads.program import ProgramWorkload
+from outlast._internal.results.history.history import FinalRead, NodeContent
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,17 +129,22 @@ def test_clients_are_listed_by_workload_with_the_default_protocol_first() -> Non
 
 @pytest.mark.parametrize(
     ("workload", "transport", "unused"),
-    [("append", "libpq", "outlast.plugins.kafka.client"), ("log", "kafka", "psycopg")],
+    [("append", "libpq", "outlast._internal.systems.kafka.client"), ("log", "kafka", "psycopg")],
 )
 def test_a_worker_imports_only_what_its_workload_needs(
     tmp_path: Path, workload: str, transport: str, unused: str
 ) -> None:
     dsn = "host=127.0.0.1" if transport == "libpq" else "127.0.0.1:1"
     source = (
-        "import sys; from outlast.workloads.worker import WorkerConfig, make_worker\n"
+        "import sys; from outlast._internal.drill.workloads.worker import WorkerConfig, make_worker\n"
         f"make_worker(WorkerConfig('w', {str(tmp_path)!r}, {dsn!r}, 1, {workload!r}, transport={transport!r}))\n"
         "print(*sys.modules)"
     )
     argv = [sys.executable, "-c", source]
     done = subprocess.run(argv, capture_output=True, text=True, timeout=scaled(60), check=True)
-    assert not {unused, "pydantic", "outlast.hosts.base", "outlast.config.cluster"} & set(done.stdout.split())
+    assert not {
+        unused,
+        "pydantic",
+        "outlast._internal.lab.hosts.base",
+        "outlast._internal.base.config.cluster",
+    } & set(done.stdout.split())

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from outlast.errors import ConfigError
-from outlast.plugins.kafka.security import kafka_security
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.systems.kafka.security import kafka_security
 
 LOGIN = "security.protocol=sasl_plaintext\nsasl.username=u\n"
 

@@ -9,12 +9,12 @@ import pytest
 from aiokafka.record import default_records
 from aiokafka.record import memory_records as records
 
-from outlast.history.op import Outcome
-from outlast.plugins.kafka import group_wire, wire
-from outlast.plugins.kafka.group_client import KafkaMember
-from outlast.workloads.base import Invocation
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import addresses_of
+from outlast._internal.drill.workloads.base import Invocation
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.protocol_client import addresses_of
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.systems.kafka import group_wire, wire
+from outlast._internal.systems.kafka.group_client import KafkaMember
 
 
 def test_crc32c_matches_the_standard_check_value() -> None:

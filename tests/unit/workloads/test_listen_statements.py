@@ -2,7 +2,7 @@
 
 import pytest
 
-from outlast.plugins.postgres._application.server_samples import channels_in
+from outlast._internal.postgres.application.server_samples import channels_in
 
 
 @pytest.mark.parametrize(

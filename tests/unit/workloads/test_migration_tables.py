@@ -2,7 +2,7 @@
 
 import pytest
 
-from outlast.plugins.postgres._application.tables import Author, Written
+from outlast._internal.postgres.application.tables import Author, Written
 
 
 @pytest.mark.parametrize(

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from psycopg import pq
 
-from outlast.history.op import Outcome
-from outlast.plugins.postgres.clients.outcome import is_local_commit, outcome_of_error
+from outlast._internal.postgres.clients.outcome import is_local_commit, outcome_of_error
+from outlast._internal.results.history.op import Outcome
 
 
 @pytest.mark.parametrize(

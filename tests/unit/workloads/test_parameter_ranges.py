@@ -2,8 +2,8 @@
 
 import pytest
 
-from outlast.errors import ConfigError
-from outlast.workloads import WORKLOADS
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.workloads import WORKLOADS
 
 
 @pytest.mark.parametrize(

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from outlast.errors import ConfigError
-from outlast.workloads import WORKLOADS, Workload
-from outlast.workloads.parameters import Parameter
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.workloads import WORKLOADS, Workload
+from outlast._internal.drill.workloads.parameters import Parameter
 
 
 class Typed(Workload):

@@ -5,9 +5,9 @@ from __future__ import annotations
 from itertools import islice
 from random import Random
 
-from outlast.plugins.postgres.workloads.soak_rows import INSERT, UPDATE, row_name
-from outlast.workloads import WORKLOADS, Invocation, Options
-from outlast.workloads.base import OnReadOnly, Paced
+from outlast._internal.drill.workloads import WORKLOADS, Invocation, Options
+from outlast._internal.drill.workloads.base import OnReadOnly, Paced
+from outlast._internal.postgres.workloads.soak_rows import INSERT, UPDATE, row_name
 
 
 def calls(process: int, count: int, clients: int = 1, first: int = 0) -> list[Invocation]:

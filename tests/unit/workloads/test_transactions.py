@@ -8,16 +8,16 @@ from random import Random
 
 import pytest
 
-from outlast.checkers.judge import MODELS
-from outlast.clock import now_ns
-from outlast.config.drill import DrillSpec
-from outlast.errors import ConfigError
-from outlast.history.op import NONE
-from outlast.plugins.postgres.workloads.sql import PLAIN_READ_BY, READ_BY
-from outlast.run.checks import Terms, make_checkers, validate_checks
-from outlast.workloads import WORKLOADS, Invocation, Options
-from outlast.workloads.base import with_defaults
-from outlast.workloads.protocol_client import Routed
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config.drill import DrillSpec
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.run.checks import Terms, make_checkers, validate_checks
+from outlast._internal.drill.workloads import WORKLOADS, Invocation, Options
+from outlast._internal.drill.workloads.base import with_defaults
+from outlast._internal.drill.workloads.protocol_client import Routed
+from outlast._internal.postgres.workloads.sql import PLAIN_READ_BY, READ_BY
+from outlast._internal.results.checkers.judge import MODELS
+from outlast._internal.results.history.op import NONE
 
 TRANSACTIONS = {
     name: workload

@@ -6,13 +6,13 @@ import subprocess
 import sys
 from pathlib import Path
 
-from outlast.timeout_scaling import scaled
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.workloads.config import WorkerConfig
 
 DROPS_A_CYCLE = """
 import sys, weakref
-from outlast.workloads import worker
-from outlast.workloads.protocol_worker import ProtocolWorker
+from outlast._internal.drill.workloads import worker
+from outlast._internal.drill.workloads.protocol_worker import ProtocolWorker
 
 class Connection:
     def __init__(self):

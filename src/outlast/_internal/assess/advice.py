@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from outlast.experiments.assess.cases import Confirmed, Settings
-from outlast.history.assessment import AssessedFinding, FindingKind
-from outlast.history.wording import joined
-from outlast.systems.registry import system
+from outlast._internal.assess.cases import Confirmed, Settings
+from outlast._internal.base.wording import joined
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.assessment import AssessedFinding, FindingKind
 
 NO_KNOWN_SETTING: Final = "No known setting prevents this."
 

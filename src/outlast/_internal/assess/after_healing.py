@@ -7,8 +7,8 @@ a slow recovery.
 
 from __future__ import annotations
 
-from outlast.experiments.assess.experiment import Experiment
-from outlast.experiments.assess.timeline import Document
+from outlast._internal.assess.experiment import Experiment
+from outlast._internal.assess.timeline import Document
 
 
 def recovery_s(report: Document, experiment: Experiment) -> float | None:

@@ -13,47 +13,50 @@ from functools import cached_property
 from pathlib import Path
 from typing import Final
 
-from outlast._private_files import write_private
-from outlast.clock import now_ns, seconds_between, timestamp
-from outlast.clusters.lifecycle import check_spec, provide_programs
-from outlast.clusters.lookup import lab_folder
-from outlast.config import ClusterSpec, load_cluster
-from outlast.config.writing import written
-from outlast.errors import ConfigError, UnavailableError
-from outlast.experiments.assess import result, suspects
-from outlast.experiments.assess._advice import despite_review_errors
-from outlast.experiments.assess._caveats import run_caveats
-from outlast.experiments.assess._drill_files import DrillFiles
-from outlast.experiments.assess._fix import cannot_start, failing, listed, obsolete, rounds_of
-from outlast.experiments.assess._local_labs import LocalLabs
-from outlast.experiments.assess._patch_writer import CORRECTIONS, PatchWriter
-from outlast.experiments.assess._place import (
-    AssessedPlace,
-    AwaitsOperatorError,
-    ExcludedFailure,
-    PlacedRun,
-    PlaceUnusableError,
-)
-from outlast.experiments.assess._program import program_experiment, program_outcome
-from outlast.experiments.assess._selection import FailureSelection
-from outlast.experiments.assess._status import TrialStatus, label_of, statuses
-from outlast.experiments.assess.cases import (
+from outlast._internal.assess import result, suspects
+from outlast._internal.assess.advice import despite_review_errors
+from outlast._internal.assess.cases import (
     FailureCase,
     Settings,
     Suspicion,
     Trial,
     setting_texts,
 )
-from outlast.experiments.assess.experiment import Experiment, experiment_of, under_remedy
-from outlast.experiments.assess.objectives import BUDGET_S as BUDGET_S
-from outlast.experiments.assess.outcome import RunOutcome, outcome_of
-from outlast.experiments.assess.schedule import OVERHEAD_S, Estimates, next_trial, wishes
-from outlast.experiments.campaigns.executor import Executor
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.history._assessment_plan import AssessmentPlan, PlannedFailure
-from outlast.history._lab_differences import SIMULATED_OPERATOR
-from outlast.history._review import REVIEW_KEY, ReviewItem
-from outlast.history.assessment import (
+from outlast._internal.assess.caveats import run_caveats
+from outlast._internal.assess.drill_files import DrillFiles
+from outlast._internal.assess.experiment import Experiment, experiment_of, under_remedy
+from outlast._internal.assess.fix import cannot_start, failing, listed, obsolete, rounds_of
+from outlast._internal.assess.local_labs import LocalLabs
+from outlast._internal.assess.objectives import BUDGET_S as BUDGET_S
+from outlast._internal.assess.outcome import RunOutcome, outcome_of
+from outlast._internal.assess.patch_writer import CORRECTIONS, PatchWriter
+from outlast._internal.assess.place import (
+    AssessedPlace,
+    AwaitsOperatorError,
+    ExcludedFailure,
+    PlacedRun,
+    PlaceUnusableError,
+)
+from outlast._internal.assess.program import program_experiment, program_outcome
+from outlast._internal.assess.schedule import OVERHEAD_S, Estimates, next_trial, wishes
+from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.assess.status import TrialStatus, label_of, statuses
+from outlast._internal.base.clock import now_ns, seconds_between, timestamp
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.base.config.writing import written
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.lab_differences import SIMULATED_OPERATOR
+from outlast._internal.base.private_files import write_private
+from outlast._internal.base.wording import plural
+from outlast._internal.drill.run.shared_lab import needs_first_primary
+from outlast._internal.experiments.campaigns.executor import Executor
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.clusters.lifecycle import check_spec, provide_programs
+from outlast._internal.lab.clusters.lookup import lab_folder
+from outlast._internal.lab.interfaces.assessment import AssessedProgram, FailureMode
+from outlast._internal.lab.interfaces.builds import build_folders
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.assessment import (
     Assessment,
     ConfigChange,
     FindingKind,
@@ -61,14 +64,11 @@ from outlast.history.assessment import (
     TriedRemedy,
     UntestedItem,
 )
-from outlast.history.assessment_store import in_use, save_assessment
-from outlast.history.store import is_stored
-from outlast.history.wording import plural
-from outlast.report._versions import merged_versions, unobserved_in
-from outlast.run._shared_lab import needs_first_primary
-from outlast.systems.assessment import AssessedProgram, FailureMode
-from outlast.systems.builds import build_folders
-from outlast.systems.registry import system
+from outlast._internal.results.history.assessment_plan import AssessmentPlan, PlannedFailure
+from outlast._internal.results.history.assessment_store import in_use, save_assessment
+from outlast._internal.results.history.review import REVIEW_KEY, ReviewItem
+from outlast._internal.results.history.store import is_stored
+from outlast._internal.results.report.versions import merged_versions, unobserved_in
 
 _SEARCH_MAX_S: Final = 20.0
 _WITH_DRILLS_MAX_S: Final = 110.0

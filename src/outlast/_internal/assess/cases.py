@@ -9,20 +9,20 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Any, Final
 
-from outlast.errors import ConfigError, UnavailableError
-from outlast.experiments.assess._selection import FailureSelection
-from outlast.experiments.assess.experiment import Experiment
-from outlast.experiments.assess.objectives import is_within_rpo
-from outlast.experiments.assess.outcome import DATA_KINDS, RunOutcome
-from outlast.history.assessment import (
+from outlast._internal.assess.experiment import Experiment
+from outlast._internal.assess.objectives import is_within_rpo
+from outlast._internal.assess.outcome import DATA_KINDS, RunOutcome
+from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.lab.interfaces.assessment import ObservedSymptom, Remedy
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.assessment import (
     DOWNTIME_KINDS,
     DOWNTIME_SUFFIX,
     FindingKind,
     RecoveryObjectives,
     TimelineEvent,
 )
-from outlast.systems.assessment import ObservedSymptom, Remedy
-from outlast.systems.registry import system
 
 Settings = Mapping[str, object]
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from outlast.experiments.assess._fix import cannot_start, failing, listed, rounds_of
-from outlast.experiments.assess.cases import FailureCase, settings_text
-from outlast.experiments.assess.result import rpo_caveat
-from outlast.history._features import FeatureKind
-from outlast.history._lab_differences import FAILING_ARCHIVER
+from outlast._internal.assess.cases import FailureCase, settings_text
+from outlast._internal.assess.fix import cannot_start, failing, listed, rounds_of
+from outlast._internal.assess.result import rpo_caveat
+from outlast._internal.base.lab_differences import FAILING_ARCHIVER
+from outlast._internal.results.history.features import FeatureKind
 
 
 def run_caveats(cases: Sequence[FailureCase]) -> Iterator[str]:

@@ -8,13 +8,13 @@ import os
 import tempfile
 from pathlib import Path
 
-from outlast._private_files import write_private
-from outlast._secrets import redacted_value, secrets_in
-from outlast.config.document import read_document
-from outlast.config.writing import written_drill
-from outlast.errors import ConfigError
-from outlast.experiments.assess.cases import Trial, setting_texts
-from outlast.systems.registry import system
+from outlast._internal.assess.cases import Trial, setting_texts
+from outlast._internal.base.config.document import read_document
+from outlast._internal.base.config.writing import written_drill
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.private_files import write_private
+from outlast._internal.base.secrets import redacted_value, secrets_in
+from outlast._internal.lab.interfaces.registry import system
 
 
 class DrillFiles:

@@ -5,17 +5,17 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.clusters.capability_stub import unstarted
-from outlast.config import ClusterSpec, DrillSpec, TimelineEntry
-from outlast.experiments.assess._place import AssessedPlace
-from outlast.experiments.assess._selection import failures_of
-from outlast.faults._losses import BRIEF, LOSSES
-from outlast.faults.registry import CPU_BOUND
-from outlast.routes.registry import outage_model, own_route, with_route
-from outlast.run.load import CLIENT_HOST
-from outlast.run.preflight import preflight
-from outlast.run.prepare import plan_drill
-from outlast.systems.assessment import FailureMode, ProgramFailure
+from outlast._internal.assess.place import AssessedPlace
+from outlast._internal.assess.selection import failures_of
+from outlast._internal.base.config import ClusterSpec, DrillSpec, TimelineEntry
+from outlast._internal.drill.faults.losses import BRIEF, LOSSES
+from outlast._internal.drill.faults.registry import CPU_BOUND
+from outlast._internal.drill.run.load import CLIENT_HOST
+from outlast._internal.drill.run.preflight import preflight
+from outlast._internal.drill.run.prepare import plan_drill
+from outlast._internal.lab.clusters.capability_stub import unstarted
+from outlast._internal.lab.interfaces.assessment import FailureMode, ProgramFailure
+from outlast._internal.lab.routes.registry import outage_model, own_route, with_route
 
 _HELD_MAX: Final = 4.0
 """Limits how long a drill waits for recovery when the user's recovery time objective (RTO) is very long.

@@ -10,9 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.errors import ConfigError, UnavailableError
-from outlast.experiments.assess._selection import failures_of
-from outlast.experiments.assess.cases import (
+from outlast._internal.assess.cases import (
     SEVERITY,
     Confirmed,
     FailureCase,
@@ -20,9 +18,11 @@ from outlast.experiments.assess.cases import (
     Trial,
     setting_texts,
 )
-from outlast.experiments.assess.experiment import Experiment, experiment_of
-from outlast.history.assessment import FindingKind
-from outlast.systems.assessment import Remedy
+from outlast._internal.assess.experiment import Experiment, experiment_of
+from outlast._internal.assess.selection import failures_of
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.lab.interfaces.assessment import Remedy
+from outlast._internal.results.history.assessment import FindingKind
 
 ROUNDS_MAX: Final = 4
 FAILED_STARTS_MAX: Final = 2

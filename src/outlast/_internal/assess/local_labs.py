@@ -17,15 +17,15 @@ from enum import StrEnum
 from pathlib import Path
 from typing import IO, Final
 
-from outlast.config import ClusterSpec
-from outlast.experiments.campaigns import _capacity
-from outlast.experiments.campaigns._forked_runs import ForkedProcess, ForkServer
-from outlast.experiments.campaigns.executor import LAB_BYTES, Executor
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.faults.registry import CPU_BOUND
-from outlast.history._connections import CONNECTIONS_FILE
-from outlast.history.live import Live, read_live
-from outlast.systems.registry import system
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.drill.faults.registry import CPU_BOUND
+from outlast._internal.experiments.campaigns import capacity
+from outlast._internal.experiments.campaigns.executor import LAB_BYTES, Executor
+from outlast._internal.experiments.campaigns.forked_runs import ForkedProcess, ForkServer
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.connections import CONNECTIONS_FILE
+from outlast._internal.results.history.live import Live, read_live
 
 
 class LabPhase(StrEnum):
@@ -118,8 +118,8 @@ class LocalLabs:
 
     def __init__(self, server: ForkServer, jobs: int | None, stores: Path) -> None:
         self._server, self._jobs, self._stores = server, jobs, stores
-        self._cores = _capacity.cores()
-        self._load = _capacity.LoadMeter(WINDOW_S)
+        self._cores = capacity.cores()
+        self._load = capacity.LoadMeter(WINDOW_S)
         self._runs: dict[Path, _Started] = {}
         self._cpu_bound: set[str] = set()
         self._spoilt: set[str] = set()
@@ -145,7 +145,7 @@ class LocalLabs:
             )
             # Also hold back a core for a run that started too recently to show in the measured load.
             idle -= needs_core + (time.monotonic() < run.started_s + WINDOW_S)
-        room = room_for(phases, self._cores, _capacity.free_bytes(), idle)
+        room = room_for(phases, self._cores, capacity.free_bytes(), idle)
         # A spare lab is one that was kept after its run. The next drill reuses or replaces a spare lab, so each
         # spare lab makes room for one drill.
         return len(phases) + max(room, len(self._spares))
@@ -240,7 +240,7 @@ class LocalLabs:
         elif words[0] == "drill":
             self._spoilt.discard(words[1])
             if not self._spoilt:
-                self._cores = _capacity.cores()
+                self._cores = capacity.cores()
         return end
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.history.assessment import RecoveryObjectives
-from outlast.units import parse_duration_s
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.units import parse_duration_s
+from outlast._internal.results.history.assessment import RecoveryObjectives
 
 BUDGET_S: Final = 600.0
 """The default time budget of an assessment, in seconds."""

@@ -7,20 +7,20 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.checkers._lab_differences import DIFFERENCES_CHECK
-from outlast.checkers._terms import split_brain_clause
-from outlast.checkers.availability._healing import HEALED_MEANWHILE, LATER_STEP
-from outlast.checkers.definition import definition_of
-from outlast.checkers.durability.lost_cause import CAUSES
-from outlast.experiments.assess import _after_healing
-from outlast.experiments.assess.experiment import Experiment
-from outlast.experiments.assess.timeline import Document, timeline_of
-from outlast.experiments.campaigns.outcome import REFUSED, RunEnd
-from outlast.history._features import ALREADY_BROKEN, STILL_WORKS
-from outlast.history._lab_differences import FAILING_ARCHIVER, LabDifference
-from outlast.history.assessment import FindingKind, TimelineEvent
-from outlast.report._connections import downtime_s, is_about_connections
-from outlast.report._lab_differences import lab_differences_in
+from outlast._internal.assess import after_healing
+from outlast._internal.assess.experiment import Experiment
+from outlast._internal.assess.timeline import Document, timeline_of
+from outlast._internal.base.lab_differences import FAILING_ARCHIVER, LabDifference
+from outlast._internal.experiments.campaigns.outcome import REFUSED, RunEnd
+from outlast._internal.results.checkers.availability.healing import HEALED_MEANWHILE, LATER_STEP
+from outlast._internal.results.checkers.definition import definition_of
+from outlast._internal.results.checkers.durability.lost_cause import CAUSES
+from outlast._internal.results.checkers.lab_differences import DIFFERENCES_CHECK
+from outlast._internal.results.checkers.terms import split_brain_clause
+from outlast._internal.results.history.assessment import FindingKind, TimelineEvent
+from outlast._internal.results.history.features import ALREADY_BROKEN, STILL_WORKS
+from outlast._internal.results.report.connections import downtime_s, is_about_connections
+from outlast._internal.results.report.lab_differences import lab_differences_in
 
 DATA_KINDS: Final = frozenset({FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS})
 """The kinds of finding that count even if the machine was overloaded or a fault did not work as planned."""
@@ -143,7 +143,7 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
     # Ignore the check for differences between the lab and the user's files. The assessment's own verdict accounts
     # for those.
     checks = [
-        _after_healing.rejudged(check, report, experiment)
+        after_healing.rejudged(check, report, experiment)
         for check in report["checks"]
         if check["name"] != DIFFERENCES_CHECK
     ]
@@ -201,7 +201,7 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
         and not _waited_for_healing(report, experiment),
         versions=report.get("versions", {}),
         differences=lab_differences_in(report.get("differences") or ()),
-        recovery_s=_after_healing.recovery_s(report, experiment),
+        recovery_s=after_healing.recovery_s(report, experiment),
         has_primary=_has_primary(report),
         on_reused_lab=end.on_reused_lab,
     )
@@ -406,8 +406,8 @@ def _summary(kind: FindingKind, check: Document, report: Document, experiment: E
         ended = check["evidence"][0]["details"]["ended"] and not _waited_for_healing(report, experiment)
         what = "New connections could not commit" if is_about_connections(check) else "Writes stopped"
         stop = f"{what} for {'' if ended else 'at least '}{value:.1f} s"
-        if _after_healing.is_late(report, experiment):
-            late_s = _after_healing.recovery_s(report, experiment)
+        if after_healing.is_late(report, experiment):
+            late_s = after_healing.recovery_s(report, experiment)
             limit = f"the limit for that is {experiment._after_healing_s:g} s"
             return f"{stop}, {late_s:.1f} s of it after the healing; {limit}"
         if not ended and experiment.failure.unavoidable and experiment.failure.drill.checks.get("outage_s"):

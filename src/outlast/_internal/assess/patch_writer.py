@@ -7,9 +7,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from outlast.experiments.assess.cases import Settings, setting_texts
-from outlast.history._review import REVIEW_KEY
-from outlast.history.assessment import Assessment, ConfigChange, TriedRemedy
+from outlast._internal.assess.cases import Settings, setting_texts
+from outlast._internal.results.history.assessment import Assessment, ConfigChange, TriedRemedy
+from outlast._internal.results.history.review import REVIEW_KEY
 
 CORRECTIONS: Final = {REVIEW_KEY: "corrected"}
 """A pseudo-setting that means "apply the corrections from the configuration review"."""

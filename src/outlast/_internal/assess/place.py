@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
-from outlast.config import ClusterSpec, DrillSpec
-from outlast.errors import OutlastError
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.history._review import ReviewItem
-from outlast.history.assessment import Assessment, UntestedItem
-from outlast.systems.assessment import FailureMode
+from outlast._internal.base.config import ClusterSpec, DrillSpec
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.results.history.assessment import Assessment, UntestedItem
+from outlast._internal.results.history.review import ReviewItem
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,17 +9,17 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.checkers._lab_differences import DIFFERENCES_CHECK
-from outlast.experiments.assess import _after_healing
-from outlast.experiments.assess.experiment import Experiment, experiment_of
-from outlast.experiments.assess.outcome import DATA_KINDS, RunOutcome, Sighting, outcome_of
-from outlast.experiments.assess.timeline import Document, timeline_of
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.history._programs import HEADLINE
-from outlast.history.assessment import FindingKind
-from outlast.history.wording import sentence
-from outlast.report._program import UNCHECKED_LOCK
-from outlast.systems.assessment import ProgramFailure
+from outlast._internal.assess import after_healing
+from outlast._internal.assess.experiment import Experiment, experiment_of
+from outlast._internal.assess.outcome import DATA_KINDS, RunOutcome, Sighting, outcome_of
+from outlast._internal.assess.timeline import Document, timeline_of
+from outlast._internal.base.wording import sentence
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.interfaces.assessment import ProgramFailure
+from outlast._internal.results.checkers.lab_differences import DIFFERENCES_CHECK
+from outlast._internal.results.history.assessment import FindingKind
+from outlast._internal.results.history.programs import HEADLINE
+from outlast._internal.results.report.program import UNCHECKED_LOCK
 
 _PAST_LIMIT_S: Final = 6.0
 _KINDS: Final = {
@@ -58,7 +58,7 @@ def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcom
     if "error" in report:
         return outcome_of(end, experiment, seed, None)
     checks = [
-        _after_healing.rejudged(check, report, experiment)
+        after_healing.rejudged(check, report, experiment)
         for check in report["checks"]
         if check["name"] != DIFFERENCES_CHECK
     ]

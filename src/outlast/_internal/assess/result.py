@@ -7,9 +7,8 @@ from collections.abc import Container, Iterator, Sequence
 from dataclasses import replace
 from typing import Final, Literal
 
-from outlast.experiments.assess._advice import NO_KNOWN_SETTING, ReportAdvice
-from outlast.experiments.assess._fix import FixRound, cannot_start, failing, listed, rounds_of
-from outlast.experiments.assess.cases import (
+from outlast._internal.assess.advice import NO_KNOWN_SETTING, ReportAdvice
+from outlast._internal.assess.cases import (
     SEVERITY,
     Confirmed,
     FailureCase,
@@ -19,11 +18,18 @@ from outlast.experiments.assess.cases import (
     grouped,
     settings_text,
 )
-from outlast.experiments.assess.outcome import RunOutcome
-from outlast.history._lab_differences import LabDifference
-from outlast.history._review import REVIEW_KEY
-from outlast.history.assessment import AssessedFinding, FindingKind, TestedFailure, TriedRemedy, UntestedItem
-from outlast.history.wording import joined, sentence
+from outlast._internal.assess.fix import FixRound, cannot_start, failing, listed, rounds_of
+from outlast._internal.assess.outcome import RunOutcome
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.base.wording import joined, sentence
+from outlast._internal.results.history.assessment import (
+    AssessedFinding,
+    FindingKind,
+    TestedFailure,
+    TriedRemedy,
+    UntestedItem,
+)
+from outlast._internal.results.history.review import REVIEW_KEY
 
 Ended = Literal["complete", "budget", "interrupted", "stopped"]
 

@@ -8,18 +8,18 @@ from enum import IntEnum, auto
 from statistics import fmean
 from typing import Final
 
-from outlast.experiments.assess._fix import FixRound, cannot_start, failing, listed, rounds_of
-from outlast.experiments.assess.cases import (
+from outlast._internal.assess.cases import (
     Confirmed,
     FailureCase,
     Proof,
     Trial,
     grouped,
 )
-from outlast.experiments.assess.experiment import Experiment
-from outlast.experiments.assess.outcome import DATA_KINDS
-from outlast.history.assessment import FindingKind
-from outlast.run._shared_lab import may_hand_on_lab, needs_first_primary
+from outlast._internal.assess.experiment import Experiment
+from outlast._internal.assess.fix import FixRound, cannot_start, failing, listed, rounds_of
+from outlast._internal.assess.outcome import DATA_KINDS
+from outlast._internal.drill.run.shared_lab import may_hand_on_lab, needs_first_primary
+from outlast._internal.results.history.assessment import FindingKind
 
 SEVERE: Final = DATA_KINDS | {FindingKind.NO_FAILOVER}
 OVERHEAD_S: Final = 12.0

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from outlast.config import ClusterSpec
-from outlast.config.document import did_you_mean
-from outlast.errors import ConfigError
-from outlast.experiments.assess._place import AssessedPlace
-from outlast.history.assessment import DOWNTIME_SUFFIX, accepted_names
-from outlast.systems.assessment import FailureMode
-from outlast.systems.registry import system
+from outlast._internal.assess.place import AssessedPlace
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.config.document import did_you_mean
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.assessment import DOWNTIME_SUFFIX, accepted_names
 
 _last_listed: list[tuple[ClusterSpec, Sequence[FailureMode]]] = []
 

@@ -6,13 +6,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final, Literal
 
-from outlast.clock import now_ns, seconds_between
-from outlast.experiments.assess._fix import rounds_of
-from outlast.experiments.assess._local_labs import LocalLabs
-from outlast.experiments.assess.cases import FailureCase, Trial, settings_text
-from outlast.experiments.assess.schedule import Estimates
-from outlast.experiments.campaigns.executor import Executor
-from outlast.history.assessment import FindingKind
+from outlast._internal.assess.cases import FailureCase, Trial, settings_text
+from outlast._internal.assess.fix import rounds_of
+from outlast._internal.assess.local_labs import LocalLabs
+from outlast._internal.assess.schedule import Estimates
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.experiments.campaigns.executor import Executor
+from outlast._internal.results.history.assessment import FindingKind
 
 _WORDS: Final = {FindingKind.NEEDLESS_FAILOVER: "needless demotion"}
 

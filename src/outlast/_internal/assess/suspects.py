@@ -7,17 +7,17 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from outlast.config import ClusterSpec
-from outlast.errors import OutlastError
-from outlast.experiments.assess.cases import Suspicion
-from outlast.experiments.assess.experiment import steps
-from outlast.experiments.assess.timeline import EVENTS_MAX
-from outlast.experiments.campaigns.executor import Executor
-from outlast.experiments.simulated.findings import HEADINGS
-from outlast.experiments.simulated.search import SearchLimits, SimulatedSearch
-from outlast.history.assessment import FindingKind, SimulationEffort, UntestedItem
-from outlast.systems.assessment import FailureMode
-from outlast.systems.registry import system
+from outlast._internal.assess.cases import Suspicion
+from outlast._internal.assess.experiment import steps
+from outlast._internal.assess.timeline import EVENTS_MAX
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.experiments.campaigns.executor import Executor
+from outlast._internal.experiments.simulated.findings import HEADINGS
+from outlast._internal.experiments.simulated.search import SearchLimits, SimulatedSearch
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.assessment import FindingKind, SimulationEffort, UntestedItem
 
 WHAT: Final = "Further faults in a simulation"
 SECONDS_MIN: Final = 4.0

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from outlast.history.assessment import TimelineEvent
-from outlast.report._connections import is_about_connections
+from outlast._internal.results.history.assessment import TimelineEvent
+from outlast._internal.results.report.connections import is_about_connections
 
 Document = Mapping[str, Any]
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 from datetime import UTC, datetime
 
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
 
 now_ns = time.monotonic_ns
 """Return CLOCK_MONOTONIC in nanoseconds. All processes on the machine share this clock."""

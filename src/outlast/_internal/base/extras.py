@@ -15,7 +15,8 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import UnavailableError
+import outlast
+from outlast._internal.base.errors import UnavailableError
 
 EXTRAS: Final = {
     "dask": ("distributed",),
@@ -64,7 +65,7 @@ def require(extra: str) -> None:
 
 def checkout() -> Path | None:
     """Return the source checkout that Outlast runs from, or None for an installed copy."""
-    source = Path(__file__).parents[1]
+    source = Path(outlast.__file__).parents[1]
     return source.parent if source.name == "src" and (source.parent / "pyproject.toml").is_file() else None
 
 

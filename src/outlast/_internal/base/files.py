@@ -10,9 +10,9 @@ from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.errors import ClusterError
-from outlast.timeout_scaling import scaled_deadline_ns
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled_deadline_ns
 
 _POLL_S: Final = 0.02
 

@@ -6,11 +6,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Literal
 
-from outlast.history.documents import Documented, document_of
-from outlast.history.wording import plural
+from outlast._internal.base.documents import Documented, document_of
+from outlast._internal.base.wording import plural
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 ACCEPT_OPTION: Final = "--accept-differences"
 ENTIRE_FILE: Final = "this configuration"

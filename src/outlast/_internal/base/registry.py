@@ -1,9 +1,9 @@
 """The registry of everything that can be chosen by name: systems, faults, workloads, checks, drills and so on.
 
 A plugin is a package with a ``Plugin`` object that lists its "parts": the systems, faults and so on that it adds.
-Built-in plugins are named in the package ``outlast.plugins``; others are found through the entry point group of the
-same name. A part is imported when it is first used. Looking up a built-in part reads no entry points, so that simple
-commands start quickly.
+Built-in plugins are named in ``plugins.py``; others are found through the entry point group ``outlast.plugins``.
+A part is imported when it is first used. Looking up a built-in part reads no entry points, so that simple commands
+start quickly.
 """
 
 from __future__ import annotations
@@ -18,7 +18,8 @@ from inspect import get_annotations
 from pathlib import Path
 from typing import Any, Final, Generic, NamedTuple, TypeVar, cast
 
-from outlast.errors import PluginError
+from outlast._internal.base.errors import PluginError
+from outlast._internal.plugins import DEFAULT_SYSTEM, LISTED_FIRST, PACKAGES
 
 ENTRY_POINT_GROUP: Final = "outlast.plugins"
 
@@ -257,14 +258,13 @@ def _is_protocol(kind: type) -> bool:
 
 def default_system() -> str:
     """Return the name of the default system, which is also the name of the default preset."""
-    return cast("str", import_module(ENTRY_POINT_GROUP).DEFAULT_SYSTEM)
+    return DEFAULT_SYSTEM
 
 
 @cache
 def built_in_plugins() -> tuple[LoadedPlugin, ...]:
     """Return the plugins that come with Outlast."""
-    packages = {name: f"{ENTRY_POINT_GROUP}.{name}" for name in import_module(ENTRY_POINT_GROUP).BUILT_IN}
-    return tuple(LoadedPlugin(name, path, import_module(path).PLUGIN) for name, path in packages.items())
+    return tuple(LoadedPlugin(name, path, import_module(path).PLUGIN) for name, path in PACKAGES.items())
 
 
 @cache
@@ -302,7 +302,7 @@ def warn_of_broken_plugins() -> None:
 @cache
 def _built_in_entries(kind: str) -> Mapping[str, _Entry]:
     entries = _merged(kind, {}, built_in_plugins())
-    first = import_module(ENTRY_POINT_GROUP).LISTED_FIRST.get(kind, "").split()
+    first = LISTED_FIRST.get(kind, "").split()
     return {name: entries[name] for name in first} | entries
 
 

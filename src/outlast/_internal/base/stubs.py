@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from pathlib import Path
 
 
 def stub_exports(module: str, file: str) -> tuple[Callable[[str], object], Callable[[], list[str]]]:
     """Return a module's ``__getattr__`` and ``__dir__``, which lazily export the names that its stub imports."""
-    lines = Path(file).with_suffix(".pyi").read_text(encoding="utf-8").splitlines()
-    homes = {line.split()[3]: line.split()[1] for line in lines if line.startswith("from ")}
+    stub = Path(file).with_suffix(".pyi").read_text(encoding="utf-8")
+    homes = {name: home for home, name in re.findall(r"(?m)^from (\S+) import [(\s]*(\w+) as ", stub)}
 
     def find(name: str) -> object:
         if name == "__all__":

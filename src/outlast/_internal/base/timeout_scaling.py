@@ -20,7 +20,7 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import deadline_ns
+from outlast._internal.base.clock import deadline_ns
 
 VARIABLE: Final = "OUTLAST_PACE"
 FACTOR_MAX: Final = 8.0

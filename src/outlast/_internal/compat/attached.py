@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from outlast.plugins.attached.managers import PrimaryManager
-from outlast.plugins.attached.spec import AttachedSpec
+from outlast._internal.places.attached.managers import PrimaryManager
+from outlast._internal.places.attached.spec import AttachedSpec
 
 
 def manager_of(attached: AttachedSpec) -> PrimaryManager | None:

@@ -10,14 +10,14 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.document import Document, read_text
-from outlast.config.formats.env import parse_env
-from outlast.config.importers.base import At, Source, is_secret
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.addresses import host_and_port
-from outlast.plugins._deployment.formats.values import words_of
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name
-from outlast.plugins.postgres.importers.postgres import take_parameters, take_version, why_no_user
+from outlast._internal.base.config.document import Document, read_text
+from outlast._internal.base.config.formats.env import parse_env
+from outlast._internal.base.config.importers.base import At, Source, is_secret
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.addresses import host_and_port
+from outlast._internal.deployment.formats.values import words_of
+from outlast._internal.translate.draft import Draft, DraftNode, cluster_name
+from outlast._internal.translate.postgres import take_parameters, take_version, why_no_user
 
 _ETCD_HOSTS: Final = (
     *("PATRONI_ETCD3_HOSTS", "PATRONI_ETCD3_HOST", "PATRONI_ETCD_HOSTS", "PATRONI_ETCD_HOST"),

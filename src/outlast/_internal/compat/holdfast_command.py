@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import sys
 
-from outlast.cli import main as program
-from outlast.former_name import FORMER_NAME, PROGRAM_VARIABLE
+from outlast._internal.base.former_name import FORMER_NAME, PROGRAM_VARIABLE
+from outlast._internal.frontends.cli import main as program
 
 
 def main() -> None:

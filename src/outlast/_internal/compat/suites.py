@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
-from outlast.experiments.suites.definition import SUITES, declared_suite
+from outlast._internal.experiments.suites.definition import SUITES, declared_suite
 
 
 def __getattr__(module: str) -> SimpleNamespace:

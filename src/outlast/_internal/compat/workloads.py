@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
-from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.plugins.postgres.workloads.cdc.workload import ConsumedWorkload
-from outlast.plugins.postgres.workloads.program import ProgramWorkload
-from outlast.workloads.base import OwnProgram, Workload
-from outlast.workloads.parameters import untyped
-from outlast.workloads.protocol_client import Routed
-from outlast.workloads.routed import RoutedWorkload
+from outlast._internal.drill.workloads.base import OwnProgram, Workload
+from outlast._internal.drill.workloads.parameters import untyped
+from outlast._internal.drill.workloads.protocol_client import Routed
+from outlast._internal.drill.workloads.routed import RoutedWorkload
+from outlast._internal.postgres.workloads.base import SqlWorkload
+from outlast._internal.postgres.workloads.cdc.workload import ConsumedWorkload
+from outlast._internal.postgres.workloads.program import ProgramWorkload
 
 if TYPE_CHECKING:
-    from outlast.config import ClusterSpec
+    from outlast._internal.base.config import ClusterSpec
 
 
 @runtime_checkable

@@ -1,1 +1,1 @@
-"""Finds, parses, models and reviews a user's cluster configuration, independently of where it is tested."""
+"""Finds, collects, parses and models a user's cluster configuration, independently of where it is tested."""

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from itertools import groupby, takewhile
 from typing import Final, NamedTuple
 
-from outlast.plugins._deployment.formats.conf import is_conf, parse_conf
+from outlast._internal.deployment.formats.conf import is_conf, parse_conf
 
 _SETTING: Final = re.compile(
     r"(?:(?:^\s*|[{,]\s*)((?:\w+_)?command|\w+_cmd|on_(?:start|stop|restart|reload|role_change)|pre_promote|before_stop"

@@ -11,14 +11,14 @@ from ipaddress import IPv4Interface
 from posixpath import basename
 from typing import Final
 
-from outlast.config.formats.text import decode
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.history._lab_differences import LabDifference
-from outlast.plugins._deployment.facts.model import ClusterFacts
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.formats.sysctl import kernel_settings
-from outlast.text_encoding import detect_encoding
+from outlast._internal.base.config.formats.text import decode
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.base.text_encoding import detect_encoding
+from outlast._internal.deployment.facts.model import ClusterFacts
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.formats.sysctl import kernel_settings
 
 CLIENT: Final = "client"
 """The name, in the ``hosts`` file, of the host that runs the workload."""

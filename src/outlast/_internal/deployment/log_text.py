@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from outlast._secrets import hide
-from outlast.report.literal import literal
+from outlast._internal.base.secrets import hide
+from outlast._internal.results.report.literal import literal
 
 CHARS_MAX: Final = 1000
 _SEARCHED_CHARS: Final = 8 * CHARS_MAX

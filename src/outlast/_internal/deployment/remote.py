@@ -15,11 +15,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from outlast.errors import HostError, UnavailableError
-from outlast.hosts.attached._start_errors import sudo_advice
-from outlast.hosts.attached.transport import DOCKER, MachineAccess
-from outlast.plugins._deployment.local import output_of
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.deployment.local import output_of
+from outlast._internal.lab.hosts.attached.start_errors import sudo_advice
+from outlast._internal.lab.hosts.attached.transport import DOCKER, MachineAccess
 
 TIMEOUT_S: Final = 90.0
 LOGIN_TIMEOUT_S: Final = 10.0

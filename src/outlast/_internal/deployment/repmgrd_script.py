@@ -6,8 +6,8 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.plugins._deployment.formats.units import split
-from outlast.plugins._deployment.hosts import StackHost
+from outlast._internal.deployment.formats.units import split
+from outlast._internal.deployment.hosts import StackHost
 
 DEFAULTS: Final = "/etc/default/repmgrd"
 DESCRIPTION: Final = "The lab's stand-in for /etc/init.d/repmgrd"

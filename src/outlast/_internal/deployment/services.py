@@ -9,12 +9,12 @@ from functools import lru_cache
 from pathlib import PurePosixPath
 from typing import Any, Final
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment import repmgrd_script
-from outlast.plugins._deployment.formats.conf import conf_values
-from outlast.plugins._deployment.formats.haproxy.parser import config_arguments, loaded_files
-from outlast.plugins._deployment.formats.patroni import merge_documents
-from outlast.plugins._deployment.formats.units import (
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment import repmgrd_script
+from outlast._internal.deployment.formats.conf import conf_values
+from outlast._internal.deployment.formats.haproxy.parser import config_arguments, loaded_files
+from outlast._internal.deployment.formats.patroni import merge_documents
+from outlast._internal.deployment.formats.units import (
     BY_HAND,
     STOPPED,
     Unit,
@@ -26,8 +26,8 @@ from outlast.plugins._deployment.formats.units import (
     section_of,
     split,
 )
-from outlast.plugins._deployment.formats.yaml import read_yaml
-from outlast.plugins._deployment.hosts import COLLECTED_PRESET, FIRST_BOOT, HostFile, Stack, StackHost
+from outlast._internal.deployment.formats.yaml import read_yaml
+from outlast._internal.deployment.hosts import COLLECTED_PRESET, FIRST_BOOT, HostFile, Stack, StackHost
 
 STORES: Final = ("etcd", "consul", "zookeeper")
 _RELOAD: Final = "ExecReload=/bin/kill -HUP $MAINPID"

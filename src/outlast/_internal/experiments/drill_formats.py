@@ -6,9 +6,9 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final, Protocol
 
-from outlast.registry import Registry
-from outlast.report.suite_report import CodeCheckReport
-from outlast.run.request import RunRequest
+from outlast._internal.base.registry import Registry
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.results.report.suite_report import CodeCheckReport
 
 
 class ForeignDrill(Protocol):

@@ -5,14 +5,14 @@ The commands ``drill``, ``campaign`` and ``matrix`` share this code.
 
 from __future__ import annotations
 
-from outlast.clusters import lookup
-from outlast.config import ClusterSpec, DrillSpec, load_cluster
-from outlast.config._data_paths import require_loaded
-from outlast.registry import default_system
-from outlast.routes.registry import with_route
-from outlast.run.preflight import preflight
-from outlast.run.prepare import PlannedDrill, plan_drill
-from outlast.run.request import RunRequest
+from outlast._internal.base.config import ClusterSpec, DrillSpec, load_cluster
+from outlast._internal.base.config.data_paths import require_loaded
+from outlast._internal.base.registry import default_system
+from outlast._internal.drill.run.preflight import preflight
+from outlast._internal.drill.run.prepare import PlannedDrill, plan_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.routes.registry import with_route
 
 
 def requested_cluster(drill: DrillSpec, request: RunRequest) -> ClusterSpec:

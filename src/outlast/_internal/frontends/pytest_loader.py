@@ -5,7 +5,7 @@ from __future__ import annotations
 from importlib.metadata import entry_points
 from typing import TYPE_CHECKING
 
-from outlast.former_name import FORMER_NAME, is_former_release_installed
+from outlast._internal.base.former_name import FORMER_NAME, is_former_release_installed
 
 if TYPE_CHECKING:
     import pytest

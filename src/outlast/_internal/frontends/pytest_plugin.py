@@ -24,10 +24,10 @@ from weakref import WeakKeyDictionary
 
 import pytest
 
-from outlast.plugins import DEFAULT_SYSTEM
+from outlast._internal.plugins import DEFAULT_SYSTEM
 
 if TYPE_CHECKING:
-    from outlast.api import Cluster, Limits, OwnCluster
+    from outlast._internal.frontends.api import Cluster, Limits, OwnCluster
 
 FIXTURE: Final = "ha_cluster"
 _DJANGO_PLUGIN: Final = "outlast-django"
@@ -166,13 +166,13 @@ def _has_pytest_django(config: pytest.Config) -> bool:
 
 
 def _register_django(config: pytest.Config) -> None:
-    from outlast.errors import ConfigError
+    from outlast._internal.base.errors import ConfigError
 
     if not _has_pytest_django(config):
         raise pytest.UsageError(
             "ha_django requires Django and its pytest plugin: pip install django pytest-django"
         )
-    from outlast.api._pytest_django import DjangoPlugin
+    from outlast._internal.frontends.api.pytest_django import DjangoPlugin
 
     try:
         wanted = _wanted(None, config)
@@ -193,7 +193,7 @@ def _register_django(config: pytest.Config) -> None:
 
 def _check_django_marker(item: pytest.Item) -> None:
     """Raise ConfigError if a test that uses Django's database asks for a different cluster than Django uses."""
-    from outlast.errors import ConfigError
+    from outlast._internal.base.errors import ConfigError
 
     given = item.callspec.params.get(FIXTURE) if hasattr(item, "callspec") else None
     if marker := item.get_closest_marker(FIXTURE):
@@ -243,7 +243,7 @@ def pytest_report_header(config: pytest.Config) -> str | None:
     if lab := _lab(config):
         return f"outlast: using lab {lab}"
     if dsn := _dsn(config):
-        from outlast._secrets import redacted
+        from outlast._internal.base.secrets import redacted
 
         return f"outlast: using {redacted(dsn)}"
     return None
@@ -311,7 +311,7 @@ def ha_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
 
 @contextlib.contextmanager
 def _started(wanted: ClusterRequest, request: pytest.FixtureRequest) -> Iterator[Cluster]:
-    from outlast.errors import OutlastError, UnavailableError
+    from outlast._internal.base.errors import OutlastError, UnavailableError
 
     config = request.config
     with contextlib.ExitStack() as stack:
@@ -331,11 +331,11 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     cluster = _cluster_of(item)
     if cluster is None:
         return (yield)
-    from outlast.api import OwnCluster
-    from outlast.errors import OutlastError, UnavailableError
+    from outlast._internal.base.errors import OutlastError, UnavailableError
+    from outlast._internal.frontends.api import OwnCluster
 
     if _may_use_django_elsewhere(item):
-        from outlast.api._pytest_django import is_database_elsewhere
+        from outlast._internal.frontends.api.pytest_django import is_database_elsewhere
 
         if is_database_elsewhere(item, cluster):
             problem = "Django is not connected to ha_cluster, so faults do not affect its queries"
@@ -367,8 +367,8 @@ def pytest_runtest_makereport(
     cluster = _cluster_of(item)
     if cluster is None or report.when == "teardown":
         return report
-    from outlast.api import OwnCluster
-    from outlast.api.evidence import figures, keep
+    from outlast._internal.frontends.api import OwnCluster
+    from outlast._internal.frontends.api.evidence import figures, keep
 
     if isinstance(cluster, OwnCluster):
         injected, recordings = _SHOWN.get(item, (0, 0))
@@ -427,8 +427,8 @@ def _lab(config: pytest.Config) -> str | None:
 
 @cache
 def _attached_name(file: str) -> str:
-    from outlast.errors import ConfigError
-    from outlast.plugins.attached.attachment import read_file
+    from outlast._internal.base.errors import ConfigError
+    from outlast._internal.places.attached.attachment import read_file
 
     try:
         return read_file(Path(file)).name
@@ -485,7 +485,7 @@ def _setting(text: str, where: str) -> tuple[str, Any]:
     name, sign, value = text.partition("=")
     if not sign:
         raise pytest.UsageError(f"{where}: expected KEY=VALUE, got {text!r}")
-    from outlast.config.document import parse_value
+    from outlast._internal.base.config.document import parse_value
 
     return name, parse_value(value, place=where)
 
@@ -506,16 +506,16 @@ def _reuses(item: pytest.Item) -> bool:
 
 
 def _make(wanted: ClusterRequest, request: pytest.FixtureRequest) -> Any:
-    from outlast import api
-    from outlast.errors import ConfigError
+    from outlast._internal.base.errors import ConfigError
+    from outlast._internal.frontends import api
 
     config = request.config
     limits, settings = _limits(config), _settings(wanted, config)
     if not isinstance(reuse := settings.pop("reuse", False), bool):
         raise ConfigError(f"must be true or false, got {reuse!r}", key="reuse")
     if settings.get("data") and (_lab(config) or _dsn(config)):
-        from outlast.clusters import lookup
-        from outlast.config._data_paths import require_loaded
+        from outlast._internal.base.config.data_paths import require_loaded
+        from outlast._internal.lab.clusters import lookup
 
         is_own = _lab(config) and not config.getoption("ha_attach")
         require_loaded(settings, lookup.attach(_lab(config), lookup.LOOK).spec if is_own else None)
@@ -535,15 +535,15 @@ def _make(wanted: ClusterRequest, request: pytest.FixtureRequest) -> Any:
         return made
     if request.scope != "function" or not isinstance(made, api.OwnCluster):
         raise ConfigError('requires scope="function", because the lab is reset for each test', key="reuse")
-    from outlast.api.pytest_reuse import LabReuse
-    from outlast.api.reused_cluster import ReusedCluster
+    from outlast._internal.frontends.api.pytest_reuse import LabReuse
+    from outlast._internal.frontends.api.reused_cluster import ReusedCluster
 
     return ReusedCluster(made, LabReuse.of(config, _reuses).kept)
 
 
 def _limits(config: pytest.Config) -> Limits:
-    from outlast.api import Limits
-    from outlast.units import parse_duration_s
+    from outlast._internal.base.units import parse_duration_s
+    from outlast._internal.frontends.api import Limits
 
     limits = {}
     for name, key in (
@@ -566,7 +566,7 @@ def _alone(config: pytest.Config) -> Iterator[None]:
     if lab is None or config.getoption("ha_attach"):  # an attached cluster has a lock of its own
         yield
         return
-    from outlast.api.evidence import exclusive_lab
+    from outlast._internal.frontends.api.evidence import exclusive_lab
 
     with exclusive_lab(lab, _limits(config).ready_s):
         yield
@@ -575,7 +575,7 @@ def _alone(config: pytest.Config) -> Iterator[None]:
 def _cluster_of(item: pytest.Item) -> Cluster | None:
     """Return the cluster that a test uses directly or through another fixture, or None if it uses none."""
     cluster = getattr(item, "funcargs", {}).get(FIXTURE)
-    return cluster if cluster is not None and "outlast.api" in sys.modules else None
+    return cluster if cluster is not None and "outlast._internal.frontends.api" in sys.modules else None
 
 
 def _unavailable(error: Any, config: pytest.Config) -> NoReturn:

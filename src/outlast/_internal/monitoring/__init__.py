@@ -1,6 +1,6 @@
 """Monitors a lab with an exporter, Prometheus, Alertmanager and dashboards."""
 
-from outlast.registry import MachineProgram, Plugin
+from outlast._internal.base.registry import MachineProgram, Plugin
 
 PLUGIN = Plugin(
     services={

@@ -9,10 +9,10 @@ from __future__ import annotations
 import json
 from typing import Final
 
-from outlast.hosts.base import Host, Program
-from outlast.plugins.monitoring.prometheus import GO_ENV
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.systems.programs import program
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.interfaces.programs import program
+from outlast._internal.monitoring.prometheus import GO_ENV
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
 
 PORT: Final = 9093
 PROGRAM: Final = "prometheus-alertmanager"

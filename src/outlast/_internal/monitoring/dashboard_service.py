@@ -8,24 +8,24 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import wall_ms
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import ClusterError, HostError, UnavailableError
-from outlast.files import last_lines
-from outlast.hosts.agent import exit_watch
-from outlast.hosts.base import Host, Program
-from outlast.plugins.monitoring import prometheus
-from outlast.plugins.monitoring.grafana import program as grafana
-from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS, json_path
-from outlast.plugins.monitoring.grafana.export import dashboard_json
-from outlast.plugins.monitoring.grafana.model import Dashboard
-from outlast.plugins.monitoring.page import config
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.systems.base import Cluster
-from outlast.systems.programs import missing
-from outlast.systems.service import SERVICES
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import wall_ms
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import ClusterError, HostError, UnavailableError
+from outlast._internal.base.files import last_lines
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.agent import exit_watch
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.programs import missing
+from outlast._internal.lab.interfaces.service import SERVICES
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.monitoring import prometheus
+from outlast._internal.monitoring.grafana import program as grafana
+from outlast._internal.monitoring.grafana.catalogue import DASHBOARDS, json_path
+from outlast._internal.monitoring.grafana.export import dashboard_json
+from outlast._internal.monitoring.grafana.model import Dashboard
+from outlast._internal.monitoring.page import config
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
 
 START_TIMEOUT_S: Final = 90.0
 """The time that Grafana has to start, in seconds. Its first start runs several hundred database migrations."""
@@ -79,7 +79,7 @@ async def start(cluster: Cluster, host: Host, probe: Probe) -> None:
             await _log(host, f"cannot start Grafana: {error.message}")
             reason = f"Grafana failed to start, see outlast logs {host.name}"
     path = await host.put(config.FILE, page_config(spec, cluster.lab.name, host.address, reason).to_json())
-    argv = ["outlast.plugins.monitoring.page.server:main", str(path)]
+    argv = ["outlast._internal.monitoring.page.server:main", str(path)]
     await host.spawn(Program(grafana.PROGRAM, argv, grafana.LOG, uid=POSTGRES_UID, module=True))
 
 

@@ -6,11 +6,11 @@ from collections.abc import Mapping
 from typing import Any, Final
 from urllib.parse import quote
 
-from outlast.clusters.diagnosis import CheckState, Problem
-from outlast.config.cluster import ServiceSpec
-from outlast.plugins.monitoring import prometheus
-from outlast.systems import http
-from outlast.systems.base import Cluster, ClusterView
+from outlast._internal.base.config.cluster import ServiceSpec
+from outlast._internal.lab.clusters.diagnosis import CheckState, Problem
+from outlast._internal.lab.interfaces import http
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView
+from outlast._internal.monitoring import prometheus
 
 LOOK_TIMEOUT_S: Final = 3.0
 _SAMPLES: Final = 'count by (job) ({job!="", __name__!~"up|scrape_.*"})'

@@ -5,21 +5,21 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import ClusterError
-from outlast.history.live import POINTER
-from outlast.hosts.base import Host, Program
-from outlast.plugins.monitoring import postgres_exporter
-from outlast.plugins.monitoring.exporter import config
-from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
-from outlast.plugins.monitoring.system_monitoring import monitoring_of
-from outlast.plugins.postgres.servers.bootstrap import literal
-from outlast.plugins.postgres.servers.scram import verifier
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.systems import credentials
-from outlast.systems.base import Cluster, HasPrimary, HasServers
-from outlast.systems.programs import missing
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.interfaces import credentials
+from outlast._internal.lab.interfaces.base import Cluster, HasPrimary, HasServers
+from outlast._internal.lab.interfaces.programs import missing
+from outlast._internal.monitoring import postgres_exporter
+from outlast._internal.monitoring.exporter import config
+from outlast._internal.monitoring.exporter.config import ExporterConfig, ExporterTarget
+from outlast._internal.monitoring.system_monitoring import monitoring_of
+from outlast._internal.postgres.servers.bootstrap import literal
+from outlast._internal.postgres.servers.scram import verifier
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.results.history.live import POINTER
 
 PORT: Final = config.PORT
 PROCESS: Final = "exporter"
@@ -47,7 +47,7 @@ async def start(cluster: Cluster, host: Host, running: set[str]) -> None:
         await host.put(POINTER, b"")
     if PROCESS not in running:
         path = await host.put(config.FILE, told.to_json())
-        argv = ["outlast.plugins.monitoring.exporter.main:main", str(path)]
+        argv = ["outlast._internal.monitoring.exporter.main:main", str(path)]
         await host.spawn(Program(PROCESS, argv, LOG, uid=POSTGRES_UID, module=True))
     if missing(postgres_exporter.PROGRAM, image=spec.image) is None:
         await postgres_exporter.start_all(host, told, running)

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.former_name import program_name
-from outlast.moved import moved_names
-from outlast.plugins.monitoring import postgres_exporter
-from outlast.plugins.monitoring.exporter.config import PORT as EXPORTER_PORT
-from outlast.plugins.monitoring.prometheus import SLOW_SCRAPE_S, ScrapeJob
-from outlast.plugins.monitoring.system_monitoring import monitoring_of
-from outlast.plugins.postgres.routes.haproxy import STATS_PORT, has_metrics
-from outlast.systems.programs import missing
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.former_name import program_name
+from outlast._internal.lab.interfaces.programs import missing
+from outlast._internal.monitoring import postgres_exporter
+from outlast._internal.monitoring.exporter.config import PORT as EXPORTER_PORT
+from outlast._internal.monitoring.prometheus import SLOW_SCRAPE_S, ScrapeJob
+from outlast._internal.monitoring.system_monitoring import monitoring_of
+from outlast._internal.postgres.routes.haproxy import STATS_PORT, has_metrics
 
 _POSTGRES_METRICS: Final = "(outlast|holdfast)_pg_.*|pg_up|pg_exporter_last_scrape_.*"
 _HAPROXY_METRICS: Final = "haproxy_(server|backend)_.*"
@@ -45,7 +44,3 @@ def receiver(spec: ClusterSpec) -> str | None:
     """Return the webhook URL to which Alertmanager sends every alert, or None if there is no exporter."""
     address = next((service.address for service in spec.services if service.kind == "exporter"), None)
     return f"http://{address}:{EXPORTER_PORT}/alerts" if address else None
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -14,16 +14,16 @@ from functools import cache, partial
 from importlib.resources import files
 from typing import Final
 
-from outlast.errors import ClusterError
-from outlast.files import last_lines
-from outlast.former_name import is_former_command
-from outlast.hosts.base import Host, Lab, Program
-from outlast.plugins.monitoring.exporter.config import ExporterConfig
-from outlast.plugins.monitoring.prometheus import GO_ENV
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.systems import http
-from outlast.systems.programs import program, self_description
-from outlast.systems.wait import wait_for
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.files import last_lines
+from outlast._internal.base.former_name import is_former_command
+from outlast._internal.lab.hosts.base import Host, Lab, Program
+from outlast._internal.lab.interfaces import http
+from outlast._internal.lab.interfaces.programs import program, self_description
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.monitoring.exporter.config import ExporterConfig
+from outlast._internal.monitoring.prometheus import GO_ENV
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
 
 PROGRAM: Final = "prometheus-postgres-exporter"
 PROCESS: Final = PROGRAM[:15]
@@ -39,7 +39,7 @@ def queries() -> str:
 
     If Outlast is run by its former name, holdfast, each query is duplicated with the prefix ``holdfast_pg_``.
     """
-    text = (files("outlast.plugins.monitoring") / "rules" / QUERIES_FILE).read_text()
+    text = (files("outlast._internal.monitoring") / "rules" / QUERIES_FILE).read_text()
     return text + text.replace("outlast_pg_", "holdfast_pg_") if is_former_command() else text
 
 

@@ -10,10 +10,10 @@ from typing import Final
 
 from ruamel.yaml import YAML
 
-from outlast.hosts.base import Host, Program
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.systems.programs import program
-from outlast.units import parse_duration_s
+from outlast._internal.base.units import parse_duration_s
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.interfaces.programs import program
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
 
 PORT: Final = 9090
 PROGRAM: Final = "prometheus"
@@ -66,7 +66,7 @@ class ScrapeJob:
 
 def rules() -> str:
     """Return the text of the built-in alerting rules file."""
-    return (files("outlast.plugins.monitoring") / "rules" / RULES_FILE).read_text()
+    return (files("outlast._internal.monitoring") / "rules" / RULES_FILE).read_text()
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,11 +11,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast.config.document import Document, read_document
-from outlast.errors import ConfigError
-from outlast.plugins.monitoring.exporter.alert_log import OWN_LABEL
-from outlast.plugins.monitoring.promql import PromqlError, selectors
-from outlast.systems.programs import missing, program
+from outlast._internal.base.config.document import Document, read_document
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.lab.interfaces.programs import missing, program
+from outlast._internal.monitoring.exporter.alert_log import OWN_LABEL
+from outlast._internal.monitoring.promql import PromqlError, selectors
 
 FOR_MAX_S: Final = 5.0
 """The cap on ``for`` and ``query_offset`` during the drill, in seconds, so that alerts do not take minutes to fire."""

@@ -6,27 +6,27 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, ServiceKind, ServiceSpec
-from outlast.errors import ClusterError, UnavailableError
-from outlast.files import last_lines
-from outlast.history.documents import JSON
-from outlast.hosts.base import Host
-from outlast.plugins.monitoring import (
+from outlast._internal.base.config.cluster import ClusterSpec, ServiceKind, ServiceSpec
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.base.files import last_lines
+from outlast._internal.lab.hosts.base import Host
+from outlast._internal.lab.interfaces import http
+from outlast._internal.lab.interfaces.base import Cluster, Role
+from outlast._internal.lab.interfaces.on_demand import on_demand
+from outlast._internal.lab.interfaces.programs import missing
+from outlast._internal.lab.interfaces.service import Service, with_kinds
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.monitoring import (
     alertmanager,
     dashboard_service,
     exporter_service,
     postgres_exporter,
     prometheus,
 )
-from outlast.plugins.monitoring.exporter.alert_log import ALERTS_FILE, AlertLog
-from outlast.plugins.monitoring.grafana import program as grafana
-from outlast.plugins.monitoring.jobs import jobs, receiver
-from outlast.systems import http
-from outlast.systems.base import Cluster, Role
-from outlast.systems.on_demand import on_demand
-from outlast.systems.programs import missing
-from outlast.systems.service import Service, with_kinds
-from outlast.systems.wait import wait_for
+from outlast._internal.monitoring.exporter.alert_log import ALERTS_FILE, AlertLog
+from outlast._internal.monitoring.grafana import program as grafana
+from outlast._internal.monitoring.jobs import jobs, receiver
 
 READY_TIMEOUT_S: Final = 20.0
 LOOK_TIMEOUT_S: Final = 2.0

@@ -6,10 +6,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Protocol, runtime_checkable
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.monitoring.exporter.config import ExporterConfig
-from outlast.plugins.monitoring.prometheus import ScrapeJob
-from outlast.systems.registry import system
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.monitoring.exporter.config import ExporterConfig
+from outlast._internal.monitoring.prometheus import ScrapeJob
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,14 +1,14 @@
 """PostgreSQL support that all managers share: servers, clients, workloads, faults, routes and backups."""
 
-from outlast.registry import MachineProgram, Plugin
+from outlast._internal.base.registry import MachineProgram, Plugin
 
 PLUGIN = Plugin(
     sections={
         "dataset": ".section:DATASET",
-        "data": "._own_data.section:DATA",
-        "extensions": "._own_data.section:EXTENSIONS",
+        "data": ".own_data.section:DATA",
+        "extensions": ".own_data.section:EXTENSIONS",
         "postgresql": ".section:POSTGRESQL",
-        "endpoint": "._endpoint:ENDPOINT",
+        "endpoint": ".endpoint:ENDPOINT",
         "haproxy": ".routes.haproxy_spec:HAPROXY_SECTION",
         "pgbouncer": ".section:PGBOUNCER_SECTION",
         "pgbackrest": ".backups.pgbackrest:PGBACKREST_SECTION",
@@ -16,7 +16,7 @@ PLUGIN = Plugin(
     faults={
         "archive_lost": ".faults.archive:FAULTS",
         "archive_silent": ".faults.archive:FAULTS",
-        "archiver_pause": ".faults._archiver_pause:FAULTS",
+        "archiver_pause": ".faults.archiver_pause:FAULTS",
         "backend_terminate": ".faults.backend_terminate:FAULTS",
         "backup": ".faults.archive:FAULTS",
         "bit_flip": ".faults.page_damage:FAULTS",
@@ -81,10 +81,10 @@ PLUGIN = Plugin(
     },
     services={"haproxy": ".routes.haproxy:HaproxyService", "pgbouncer": ".routes.pgbouncer:PgbouncerService"},
     importers={
-        "haproxy": ".importers.haproxy:HaproxyImporter",
-        "pgbouncer": ".importers.pgbouncer:PgbouncerImporter",
-        "postgresql": ".importers.postgresql_conf:PostgresqlImporter",
-        "pg_hba": ".importers._hba:HbaImporter",
+        "haproxy": "outlast._internal.translate.haproxy:HaproxyImporter",
+        "pgbouncer": "outlast._internal.translate.pgbouncer:PgbouncerImporter",
+        "postgresql": "outlast._internal.translate.postgresql_conf:PostgresqlImporter",
+        "pg_hba": "outlast._internal.translate.hba:HbaImporter",
     },
     drills="drills/*/*.yaml",
     suites="suites/*.yaml",
@@ -96,6 +96,6 @@ PLUGIN = Plugin(
     editors={
         "postgresql": ".editing.postgresql_conf:PostgresqlEditor",
         "haproxy": ".editing.haproxy:HaproxyEditor",
-        "pgbouncer": ".editing._pgbouncer:PgbouncerEditor",
+        "pgbouncer": ".editing.pgbouncer:PgbouncerEditor",
     },
 )

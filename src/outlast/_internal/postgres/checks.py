@@ -4,20 +4,26 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from outlast.checkers.definition import CheckDefinition, LimitDefinition, LimitKind, OnDemand, Slowed
+from outlast._internal.results.checkers.definition import (
+    CheckDefinition,
+    LimitDefinition,
+    LimitKind,
+    OnDemand,
+    Slowed,
+)
 
 if TYPE_CHECKING:
-    from outlast.checkers.transactions import bank
-    from outlast.plugins.postgres.soak import row_checker
-    from outlast.plugins.postgres.workloads import bank as accounts
-    from outlast.plugins.postgres.workloads.cdc import checker as change_stream
-    from outlast.plugins.postgres.workloads.drivers import checker as drivers
-    from outlast.plugins.postgres.workloads.drivers import settings as kit
+    from outlast._internal.postgres.soak import row_checker
+    from outlast._internal.postgres.workloads import bank as accounts
+    from outlast._internal.postgres.workloads.cdc import checker as change_stream
+    from outlast._internal.postgres.workloads.drivers import checker as drivers
+    from outlast._internal.postgres.workloads.drivers import settings as kit
+    from outlast._internal.results.checkers.transactions import bank
 else:
     change_stream, drivers, row_checker = OnDemand.each(
         __package__, "workloads.cdc.checker workloads.drivers.checker soak.row_checker"
     )
-    bank = OnDemand("outlast.checkers.transactions.bank")
+    bank = OnDemand("outlast._internal.results.checkers.transactions.bank")
     accounts, kit = OnDemand.each(__package__, "workloads.bank workloads.drivers.settings")
 
 CHECKS: Final = (

@@ -7,18 +7,18 @@ from typing import Final
 
 import psycopg
 
-from outlast.clusters.cluster_checks import STANDBY_ROLES, standbys_answer
-from outlast.clusters.diagnosis import CheckState, Diagnosis, Problem, unseen
-from outlast.plugins.postgres.backups.archive_checks import archive
-from outlast.plugins.postgres.builds.install import installed
-from outlast.plugins.postgres.builds.packages import postgres_package_hint
-from outlast.plugins.postgres.servers import contents
-from outlast.systems.base import (
+from outlast._internal.lab.clusters.cluster_checks import STANDBY_ROLES, standbys_answer
+from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis, Problem, unseen
+from outlast._internal.lab.interfaces.base import (
     Cluster,
     ClusterView,
     HasServers,
     NodeView,
 )
+from outlast._internal.postgres.backups.archive_checks import archive
+from outlast._internal.postgres.builds.install import installed
+from outlast._internal.postgres.builds.packages import postgres_package_hint
+from outlast._internal.postgres.servers import contents
 
 STALL_LOOK_S: Final = 1.0
 STALL_BYTES_MIN: Final = 1024 * 1024

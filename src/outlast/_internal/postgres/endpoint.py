@@ -6,9 +6,9 @@ from typing import Final
 
 from pydantic import Field
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.fields import DurationS, Switch, problem
-from outlast.config.sections import ClusterSection, settings_class
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.fields import DurationS, Switch, problem
+from outlast._internal.base.config.sections import ClusterSection, settings_class
 
 
 @settings_class

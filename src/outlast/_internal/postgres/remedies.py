@@ -10,22 +10,22 @@ import math
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
-from outlast.clusters.spec_refusal import spec_refusal
-from outlast.config.cluster import ClusterSpec
-from outlast.config.document import parse_document
-from outlast.config.drill import WATCHDOG_LEADER, TimelineEntry
-from outlast.config.overrides import apply_overrides
-from outlast.config.serialise import to_document
-from outlast.config.validate import validate
-from outlast.errors import ConfigError
-from outlast.history.assessment import FindingKind
-from outlast.history.wording import plural
-from outlast.plugins.postgres.failures import PROXIES, START_S, FailureCatalog
-from outlast.plugins.postgres.replication_mode import ReplicationMode
-from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
-from outlast.systems.assessment import ObservedSymptom, Remedy
-from outlast.systems.defaults import normalized_value
-from outlast.systems.registry import system
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.document import parse_document
+from outlast._internal.base.config.drill import WATCHDOG_LEADER, TimelineEntry
+from outlast._internal.base.config.overrides import apply_overrides
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.config.validate import validate
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.wording import plural
+from outlast._internal.lab.clusters.spec_refusal import spec_refusal
+from outlast._internal.lab.interfaces.assessment import ObservedSymptom, Remedy
+from outlast._internal.lab.interfaces.defaults import normalized_value
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres.failures.standard import PROXIES, START_S, FailureCatalog
+from outlast._internal.postgres.replication_mode import ReplicationMode
+from outlast._internal.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
+from outlast._internal.results.history.assessment import FindingKind
 
 STANDBY_TARGETS: Final = ("sync-standby", "one-standby")
 UNFENCED: Final = ("not-fenced", "fenced-too-late", "manager-down-without-watchdog")
@@ -84,7 +84,9 @@ class RemedyCatalog:
 
         The rule that identifies a cause lists, under ``changes``, the settings that can fix it.
         """
-        from outlast.run.cause_rules import rules_of  # imported late, because it loads the checkers
+        from outlast._internal.drill.run.cause_rules import (
+            rules_of,  # imported late, because it loads the checkers
+        )
 
         rules = (rule for rule in rules_of(self.spec.system) if rule.id in self.symptom.causes)
         names = {key.rpartition(".")[2] for key in remedy.settings}

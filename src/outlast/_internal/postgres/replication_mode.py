@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.postgres.servers.settings import server_parameters
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.postgres.servers.settings import server_parameters
 
 _NO_WAIT: Final = ("off", "local", "false", "no", "0")
 

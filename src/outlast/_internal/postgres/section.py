@@ -8,9 +8,9 @@ from typing import Final, Literal
 
 from pydantic import Field
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.fields import Line, Parameter, ProgramSettings
-from outlast.config.sections import ClusterSection, settings_class
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.fields import Line, Parameter, ProgramSettings
+from outlast._internal.base.config.sections import ClusterSection, settings_class
 
 Dataset = Literal["healthcare", "shop", "ha-test"]
 
@@ -32,7 +32,7 @@ POSTGRESQL: Final = ClusterSection(
     PostgresqlSpec,
     "PostgreSQL settings for all nodes",
     needs_servers=True,
-    refusal="outlast.plugins.postgres.servers.hba:refused_rules",
+    refusal="outlast._internal.postgres.servers.hba:refused_rules",
 )
 
 

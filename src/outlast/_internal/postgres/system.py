@@ -8,38 +8,38 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.history.assessment import UntestedItem
-from outlast.hosts.base import Lab
-from outlast.plugins.postgres._own_data.check import check_data
-from outlast.plugins.postgres._own_data.load import load_data
-from outlast.plugins.postgres._own_data.section import EXTENSIONS
-from outlast.plugins.postgres.backups import backup
-from outlast.plugins.postgres.builds._clients import lab_build
-from outlast.plugins.postgres.builds._extensions import require_extensions, with_extensions
-from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.plugins.postgres.builds.provisioning import provide_postgres
-from outlast.plugins.postgres.builds.running_version import running_version
-from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers.server_group import POSTGRES, POSTMASTER
-from outlast.plugins.postgres.servers.wal_disk import volume_name
-from outlast.plugins.postgres.weaknesses import SERVER_WEAKNESSES
-from outlast.report.postgresql_version import RAN
-from outlast.systems import credentials
-from outlast.systems.assessment import FailureMode, ObservedSymptom, Remedy
-from outlast.systems.base import Progress
-from outlast.systems.defaults import RenderedSettings
-from outlast.systems.on_demand import on_demand
-from outlast.systems.system import ClusterState, ClusterT, System
-from outlast.systems.weaknesses import Weakness
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces import credentials
+from outlast._internal.lab.interfaces.assessment import FailureMode, ObservedSymptom, Remedy
+from outlast._internal.lab.interfaces.base import Progress
+from outlast._internal.lab.interfaces.defaults import RenderedSettings
+from outlast._internal.lab.interfaces.on_demand import on_demand
+from outlast._internal.lab.interfaces.system import ClusterState, ClusterT, System
+from outlast._internal.lab.interfaces.weaknesses import Weakness
+from outlast._internal.postgres.backups import backup
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.postgres.builds.clients import lab_build
+from outlast._internal.postgres.builds.extensions import require_extensions, with_extensions
+from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.postgres.builds.provisioning import provide_postgres
+from outlast._internal.postgres.builds.running_version import running_version
+from outlast._internal.postgres.datasets.load import check_dataset, load_dataset
+from outlast._internal.postgres.own_data.check import check_data
+from outlast._internal.postgres.own_data.load import load_data
+from outlast._internal.postgres.own_data.section import EXTENSIONS
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers.server_group import POSTGRES, POSTMASTER
+from outlast._internal.postgres.servers.wal_disk import volume_name
+from outlast._internal.postgres.weaknesses import SERVER_WEAKNESSES
+from outlast._internal.results.history.assessment import UntestedItem
+from outlast._internal.results.report.postgresql_version import RAN
 
 if TYPE_CHECKING:
-    from outlast.plugins.postgres._deployed.cluster import DeployedCluster
-    from outlast.plugins.postgres.failures import FailureCatalog
-    from outlast.plugins.postgres.remedies import RemedyCatalog
+    from outlast._internal.postgres.deployed.cluster import DeployedCluster
+    from outlast._internal.postgres.failures.standard import FailureCatalog
+    from outlast._internal.postgres.remedies import RemedyCatalog
 
 ProgramDefaults = dict[tuple[str, ...], tuple[str | int | bool, str]]
 """Maps a key in the cluster file to the program's own default value and a label for reports.
@@ -67,10 +67,10 @@ class PostgresSystem(System[ClusterT]):
     pid_files: Mapping[str, str] = {POSTGRES: "data/postmaster.pid"}
     machine_checks = on_demand(".doctor:MACHINE_CHECKS")
     examinations = on_demand(".doctor:EXAMINATIONS")
-    failure_catalog: type[FailureCatalog] = on_demand(".failures:FailureCatalog")
+    failure_catalog: type[FailureCatalog] = on_demand(".failures.standard:FailureCatalog")
     remedy_catalog: type[RemedyCatalog] = on_demand(".remedies:RemedyCatalog")
     replication_mode = on_demand(".replication_mode:stated_mode")
-    _deployed_cluster: type[DeployedCluster] = on_demand("._deployed.cluster:DeployedCluster")
+    _deployed_cluster: type[DeployedCluster] = on_demand(".deployed.cluster:DeployedCluster")
     """The class that translates the user's own deployment files into cluster specs.
 
     It is needed when a lab runs those files unmodified, because ``failure_catalog`` and ``remedy_catalog`` take a
@@ -169,7 +169,7 @@ class PostgresSystem(System[ClusterT]):
     async def take_baseline(self, cluster: ClusterT) -> ClusterState:
         """Return the objects, contents and settings that the servers have now."""
         # Imported late: only a reused lab needs it.
-        from outlast.plugins.postgres.servers.baseline import take_baseline
+        from outlast._internal.postgres.servers.baseline import take_baseline
 
         return await take_baseline(cluster)
 
@@ -205,7 +205,7 @@ class PostgresSystem(System[ClusterT]):
     def rendered_settings(self, spec: ClusterSpec) -> Sequence[RenderedSettings]:
         """Return the settings of the manager, its servers and pgBackRest."""
         # Imported late: only a run needs it.
-        from outlast.plugins.postgres.servers.defaults import rendered_backup
+        from outlast._internal.postgres.servers.defaults import rendered_backup
 
         major = int(re.split(r"\D", self.installed_versions(spec).get(RAN, "0"))[0])
         return [*self.rendered_programs(spec, major), *([rendered_backup(spec)] if spec.backup else [])]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.systems.weaknesses import Expected, Weakness
+from outlast._internal.lab.interfaces.weaknesses import Expected, Weakness
 
 LONG_FORK: Final = ("long-fork", "G-nonadjacent", "G-nonadjacent-realtime", "G-single-realtime")
 """The anomaly names under which the checkers report a long fork (two writes seen in opposite orders)."""

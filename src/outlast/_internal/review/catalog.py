@@ -7,20 +7,25 @@ from collections.abc import Iterable, Iterator, Mapping
 from difflib import get_close_matches
 from functools import cache
 from importlib import import_module
-from pathlib import Path
+from importlib.resources import files
 
-from outlast import plugins
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.facts.problem import fact_rule_texts
-from outlast.plugins._deployment.review.rule import ReviewRule, RuleCheck
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.registry import built_in_plugins
+from outlast._internal.deployment.facts.problem import fact_rule_texts
+from outlast._internal.review import rules
+from outlast._internal.review.rule import ReviewRule, RuleCheck
 
 
 @cache
 def all_checks() -> tuple[RuleCheck, ...]:
-    """Return the checks in every module of each plugin's package ``_rules``."""
-    packages = sorted(Path(plugins.__file__).parent.glob("*/_rules/__init__.py"))
-    names = (f"{plugins.__name__}.{package.parents[1].name}._rules" for package in packages)
-    return tuple(check for name in names for check in _checks_in(name))
+    """Return the checks in ``review/rules``, and in the package ``rules`` of each built-in plugin."""
+    packages = {
+        found.name: f"{rules.__name__}.{found.name}" for found in pkgutil.iter_modules(rules.__path__)
+    }
+    for plugin in built_in_plugins():
+        if files(plugin.package).joinpath("rules/__init__.py").is_file():
+            packages[plugin.name] = f"{plugin.package}.rules"
+    return tuple(check for name in sorted(packages) for check in _checks_in(packages[name]))
 
 
 def _checks_in(package: str) -> Iterator[RuleCheck]:
@@ -32,8 +37,8 @@ def _checks_in(package: str) -> Iterator[RuleCheck]:
 @cache
 def all_rules() -> Mapping[str, ReviewRule]:
     """Return the rules about files and about running hosts, sorted by name."""
-    rules = [*_fact_rules(), *(check.rule for check in all_checks())]
-    return {rule.name: rule for rule in sorted(rules, key=lambda rule: rule.name)}
+    found = [*_fact_rules(), *(check.rule for check in all_checks())]
+    return {rule.name: rule for rule in sorted(found, key=lambda rule: rule.name)}
 
 
 def _fact_rules() -> Iterator[ReviewRule]:

@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from difflib import get_close_matches
 
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.review.rule import Problem
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.review.rule import Problem
 
 
 def differing(

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.importers.base import shown
-from outlast.history._review import ReviewItem
-from outlast.plugins._deployment._rules.shared import SYNTAX
-from outlast.plugins._deployment.formats.settings import Edit, FileSetting
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.review.catalog import all_checks
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule
+from outlast._internal.base.config.importers.base import shown
+from outlast._internal.deployment.formats.settings import Edit, FileSetting
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.results.history.review import ReviewItem
+from outlast._internal.review.catalog import all_checks
+from outlast._internal.review.rule import Problem, ReviewRule
+from outlast._internal.review.rules.deployment.shared import SYNTAX
 
 _RESTART: Final = "This setting needs a restart, standbys first."
 _RELOAD_POSTGRES: Final = "Then reload PostgreSQL."

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.history._review import ReviewItem
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.results.history.review import ReviewItem
 
 _COMMENT: Final = re.compile(
     r"[#;!][ \t]*outlast:[ \t]*ignore(-file)?\b[ \t=:]*([\w-]*(?:[ \t]*,[ \t]*[\w-]+)*)"

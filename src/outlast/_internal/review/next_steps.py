@@ -8,22 +8,22 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-from outlast.config.formats.base import UnrenderedError
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.discovery.file_names import rendered_paths
-from outlast.plugins._deployment.discovery.files import candidate_files
-from outlast.plugins._deployment.discovery.unreviewable import Unreviewable, describe, describe_deployments
-from outlast.plugins._deployment.discovery.unreviewable.repository import read_repository
-from outlast.plugins._deployment.discovery.unreviewable.steps import (
+from outlast._internal.base.config.formats.base import UnrenderedError
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.file_names import rendered_paths
+from outlast._internal.deployment.discovery.files import candidate_files
+from outlast._internal.deployment.discovery.walk import has_hosts, list_files
+from outlast._internal.deployment.loose.files import TRANSLATE
+from outlast._internal.deployment.stack.clusters import UserClusters, holds_own_files
+from outlast._internal.review.unreviewable import Unreviewable, describe, describe_deployments
+from outlast._internal.review.unreviewable.repository import read_repository
+from outlast._internal.review.unreviewable.steps import (
     argument,
     as_deployed_step,
     translation_step,
     unused_name,
 )
-from outlast.plugins._deployment.discovery.walk import has_hosts, list_files
-from outlast.plugins._stack.clusters import UserClusters, holds_own_files
-from outlast.plugins._stack.loose.files import TRANSLATE
-from outlast.plugins.postgres.importers._other_files import format_of
+from outlast._internal.translate.other_files import format_of
 
 _STEPS_MAX: Final = 3
 _PASS_THEM: Final = "pass all files of the cluster, including patroni.yml, repmgr.conf or pgpool.conf"

@@ -15,8 +15,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
-from outlast.plugins._deployment.formats.settings import Edit, FileSetting
-from outlast.plugins._deployment.model.deployment import Deployment
+from outlast._internal.deployment.formats.settings import Edit, FileSetting
+from outlast._internal.deployment.model.deployment import Deployment
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,9 +16,9 @@ import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from outlast.errors import HostError
-from outlast.hosts.base import Ability, Completed, ProcessInfo, Program, PublishedPort
-from outlast.testing.fake_net import FakeNet
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.hosts.base import Ability, Completed, ProcessInfo, Program, PublishedPort
+from outlast._internal.testing.fake_net import FakeNet
 
 
 class FakeProcess:

@@ -6,8 +6,17 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.net.base import Conditions, Conversation, KernelPart, Link, Measurement, Packets, Rule, RulePlan
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.net.base import (
+    Conditions,
+    Conversation,
+    KernelPart,
+    Link,
+    Measurement,
+    Packets,
+    Rule,
+    RulePlan,
+)
 
 WIRE_MS: Final = 0.1
 

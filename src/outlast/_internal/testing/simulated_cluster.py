@@ -18,13 +18,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.config import ClusterSpec
-from outlast.errors import HostError
-from outlast.hosts.base import Ability, Completed, DiskPace, ProcessInfo, Program
-from outlast.plugins.postgres.servers.probed import ProbedServers
-from outlast.systems.base import ClusterView, NodeView, Role
-from outlast.testing.fake_net import FakeNet
-from outlast.testing.simulated_server import SimulatedConnection, SimulatedServer
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.hosts.base import Ability, Completed, DiskPace, ProcessInfo, Program
+from outlast._internal.lab.interfaces.base import ClusterView, NodeView, Role
+from outlast._internal.postgres.servers.probed import ProbedServers
+from outlast._internal.testing.fake_net import FakeNet
+from outlast._internal.testing.simulated_server import SimulatedConnection, SimulatedServer
 
 INIT: Final = 1
 MANAGER, SERVER, RECEIVER, DCS = "patroni", "postgres", "walreceiver", "etcd"

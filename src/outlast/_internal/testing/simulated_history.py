@@ -11,9 +11,9 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from outlast.history.formats.events import EventPairer
-from outlast.history.op import NEVER, NONE, Ops, Outcome
-from outlast.history.txn import Txns
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.op import NEVER, NONE, Ops, Outcome
+from outlast._internal.results.history.txn import Txns
 
 
 def register_history(

@@ -5,8 +5,8 @@ from __future__ import annotations
 import random
 from typing import Any, Final
 
-from outlast.history.formats.events import EventPairer
-from outlast.history.op import Ops, Outcome
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.op import Ops, Outcome
 
 _FUNCTIONS: Final = {
     "register": ("read", "write"),

@@ -5,22 +5,22 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from outlast.config._imported import require_own_manager
-from outlast.config.cluster import ClusterSpec
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import At, Source
-from outlast.config.importers.importer import Importer
-from outlast.config.importers.registry import IMPORTERS
-from outlast.config.snapshot import ACTIVE_SNAPSHOT, FileSnapshot
-from outlast.history.assessment import ConfigChange
-from outlast.plugins.postgres.editing.changes import UserFiles
-from outlast.plugins.postgres.editing.editor import EDITORS, ConfigEditor
-from outlast.plugins.postgres.editing.literals import LiteralEditor
-from outlast.plugins.postgres.importers._other_files import expanded, format_of
-from outlast.plugins.postgres.importers.cluster_file import checked, require_known_manager
-from outlast.plugins.postgres.importers.evidence import Basis, ImportOptions
-from outlast.plugins.postgres.importers.importing import Imported, import_files
-from outlast.plugins.postgres.importers.this_machine import ThisMachine
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.imported import require_own_manager
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.base.config.importers.importer import Importer
+from outlast._internal.base.config.importers.registry import IMPORTERS
+from outlast._internal.base.config.snapshot import ACTIVE_SNAPSHOT, FileSnapshot
+from outlast._internal.postgres.editing.changes import UserFiles
+from outlast._internal.postgres.editing.editor import EDITORS, ConfigEditor
+from outlast._internal.postgres.editing.literals import LiteralEditor
+from outlast._internal.results.history.assessment import ConfigChange
+from outlast._internal.translate.cluster_file import checked, require_known_manager
+from outlast._internal.translate.evidence import Basis, ImportOptions
+from outlast._internal.translate.importing import Imported, import_files
+from outlast._internal.translate.other_files import expanded, format_of
+from outlast._internal.translate.this_machine import ThisMachine
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,15 +5,15 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.config.importers.base import At, Source, shown
-from outlast.plugins.postgres.importers.conf_file import last_lines, read_conf
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.helm import CHART_DEFAULT
-from outlast.plugins.postgres.importers.kubernetes import environment, take_owner, take_tag, whole_number
-from outlast.plugins.postgres.importers.postgres import take_parameters
-from outlast.plugins.postgres.importers.postgresql_conf import take_server_lines
-from outlast.plugins.postgres.importers.synchronous import take_sync
-from outlast.plugins.postgres.importers.walk import Walk
+from outlast._internal.base.config.importers.base import At, Source, shown
+from outlast._internal.translate.conf_file import last_lines, read_conf
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.helm import CHART_DEFAULT
+from outlast._internal.translate.kubernetes import environment, take_owner, take_tag, whole_number
+from outlast._internal.translate.postgres import take_parameters
+from outlast._internal.translate.postgresql_conf import take_server_lines
+from outlast._internal.translate.synchronous import take_sync
+from outlast._internal.translate.walk import Walk
 
 _DECISIVE_VARIABLE: Final = re.compile(
     r"SYNCHRONOUS|EXTRA_FLAGS|FSYNC|^REPMGR_(FAILOVER|RECONNECT|NODE_PRIORITY)"

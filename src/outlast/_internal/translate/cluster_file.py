@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.clusters.spec_refusal import spec_refusal
-from outlast.config.writing import written
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.datasets.load import check_dataset
-from outlast.plugins.postgres.importers.evidence import Basis, Caveat, Fact
-from outlast.plugins.postgres.importers.importing import Imported
-from outlast.plugins.postgres.importers.this_machine import ThisMachine
-from outlast.systems.registry import system
+from outlast._internal.base.config.writing import written
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.lab.clusters.spec_refusal import spec_refusal
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres.datasets.load import check_dataset
+from outlast._internal.translate.evidence import Basis, Caveat, Fact
+from outlast._internal.translate.importing import Imported
+from outlast._internal.translate.this_machine import ThisMachine
 
 _WITHOUT_MANAGER: Final = frozenset({"haproxy", "pgbouncer", "postgresql", "pg_hba", "etcd"})
 

@@ -9,10 +9,10 @@ import os
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from outlast.config.importers.assignments import Assignment
-from outlast.config.importers.base import At, Source, shown
-from outlast.plugins._deployment.formats.conf import INCLUDED_MAX, INCLUDES, parse_conf
-from outlast.plugins.postgres.importers.draft import Draft
+from outlast._internal.base.config.importers.assignments import Assignment
+from outlast._internal.base.config.importers.base import At, Source, shown
+from outlast._internal.deployment.formats.conf import INCLUDED_MAX, INCLUDES, parse_conf
+from outlast._internal.translate.draft import Draft
 
 
 def read_conf(source: Source, draft: Draft, kind: str = "postgresql") -> dict[str, Assignment]:

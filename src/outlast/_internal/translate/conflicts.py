@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from outlast.config.document import dotted
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import Action, At, shown
-from outlast.plugins._deployment.formats.values import switch
-from outlast.plugins.postgres.importers._harmless import is_harmless_key
-from outlast.plugins.postgres.importers.draft import DEFINITE, Draft, DraftNode
-from outlast.plugins.postgres.importers.evidence import Basis, Fact, location
+from outlast._internal.base.config.document import dotted
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import Action, At, shown
+from outlast._internal.deployment.formats.values import switch
+from outlast._internal.translate.draft import DEFINITE, Draft, DraftNode
+from outlast._internal.translate.evidence import Basis, Fact, location
+from outlast._internal.translate.harmless import is_harmless_key
 
 _DECISIVE: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_standbys",), ("version",))
 

@@ -11,11 +11,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.importers.base import Action, At, shown
-from outlast.history._lab_differences import ENTIRE_FILE, LabDifference, ReplacedPart
-from outlast.history.wording import plural
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Basis, Fact, ImportedFact
+from outlast._internal.base.config.importers.base import Action, At, shown
+from outlast._internal.base.lab_differences import ENTIRE_FILE, LabDifference, ReplacedPart
+from outlast._internal.base.wording import plural
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Basis, Fact, ImportedFact
 
 _ALIKE_MAX: Final = 30
 """At most this many differences are listed for the same file and reason. A Helm chart's values can cause hundreds."""

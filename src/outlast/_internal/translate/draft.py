@@ -42,13 +42,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.config.document import Document
-from outlast.plugins.postgres.importers.draft_state import DEFINITE as DEFINITE
-from outlast.plugins.postgres.importers.draft_state import NODES_DEFAULT as NODES_DEFAULT
-from outlast.plugins.postgres.importers.draft_state import NOT_A_NAME, DraftState
-from outlast.plugins.postgres.importers.draft_state import SUBNET as SUBNET
-from outlast.plugins.postgres.importers.draft_state import DraftNode as DraftNode
-from outlast.plugins.postgres.importers.layout import lay_out
+from outlast._internal.base.config.document import Document
+from outlast._internal.translate.draft_state import DEFINITE as DEFINITE
+from outlast._internal.translate.draft_state import NODES_DEFAULT as NODES_DEFAULT
+from outlast._internal.translate.draft_state import NOT_A_NAME, DraftState
+from outlast._internal.translate.draft_state import SUBNET as SUBNET
+from outlast._internal.translate.draft_state import DraftNode as DraftNode
+from outlast._internal.translate.layout import lay_out
 
 CLUSTER_NAME_MAX: Final = 42
 

@@ -13,15 +13,14 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast._secrets import redacted_value, secrets_in
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import Action, At, ImportNote, shown
-from outlast.config.overrides import parse_override
-from outlast.history._lab_differences import LabDifference, ReplacedPart
-from outlast.plugins._deployment.formats.addresses import LOOPBACK, is_address
-from outlast.plugins.postgres.importers._harmless import is_volatile
-from outlast.plugins.postgres.importers._records import FileCopy, HbaRules, LoginOrigin, NeededLogin
-from outlast.plugins.postgres.importers.evidence import (
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import Action, At, ImportNote, shown
+from outlast._internal.base.config.overrides import parse_override
+from outlast._internal.base.lab_differences import LabDifference, ReplacedPart
+from outlast._internal.base.registry import default_system
+from outlast._internal.base.secrets import redacted_value, secrets_in
+from outlast._internal.deployment.formats.addresses import LOOPBACK, is_address
+from outlast._internal.translate.evidence import (
     Basis,
     Caveat,
     Fact,
@@ -29,8 +28,9 @@ from outlast.plugins.postgres.importers.evidence import (
     ImportOptions,
     Precedence,
 )
-from outlast.plugins.postgres.importers.machine import Machine
-from outlast.registry import default_system
+from outlast._internal.translate.harmless import is_volatile
+from outlast._internal.translate.machine import Machine
+from outlast._internal.translate.records import FileCopy, HbaRules, LoginOrigin, NeededLogin
 
 NODES_DEFAULT: Final = 3
 """The default number of nodes if the files describe one or none. Synchronous replication may require more."""

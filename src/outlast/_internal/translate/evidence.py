@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import IntEnum, StrEnum
 
-from outlast.config.importers.base import At
-from outlast.history._lab_differences import ReplacedPart
+from outlast._internal.base.config.importers.base import At
+from outlast._internal.base.lab_differences import ReplacedPart
 
 
 class Fact(StrEnum):

@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import At, shown
-from outlast.plugins.postgres.importers._version import managers_major
-from outlast.plugins.postgres.importers.draft import DEFINITE, Draft
-from outlast.plugins.postgres.importers.evidence import Basis, Fact, FactEvidence, ImportedFact, Precedence
-from outlast.plugins.postgres.importers.options import setting_option
-from outlast.plugins.postgres.section import POSTGRESQL
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import At, shown
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.translate.draft import DEFINITE, Draft
+from outlast._internal.translate.evidence import Basis, Fact, FactEvidence, ImportedFact, Precedence
+from outlast._internal.translate.options import setting_option
+from outlast._internal.translate.version import managers_major
 
 SYNC_KEYS: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_standbys",))
 _NAMES_SHOWN: Final = 5

@@ -6,17 +6,17 @@ from collections.abc import Mapping
 
 from pydantic import JsonValue
 
-from outlast.config.importers.base import Action, ImportNote, shown
-from outlast.config.importers.importer import ChecksSettings
-from outlast.config.importers.registry import IMPORTERS
-from outlast.plugins.postgres.builds.chosen import PRELOADS
-from outlast.plugins.postgres.builds.install import CONTRIB
-from outlast.plugins.postgres.importers._harmless import LIBRARIES, OF_THE_MACHINE
-from outlast.plugins.postgres.importers._version import managers_major
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.servers.hba import rule_error
-from outlast.plugins.postgres.servers.settings import text
+from outlast._internal.base.config.importers.base import Action, ImportNote, shown
+from outlast._internal.base.config.importers.importer import ChecksSettings
+from outlast._internal.base.config.importers.registry import IMPORTERS
+from outlast._internal.postgres.builds.chosen import PRELOADS
+from outlast._internal.postgres.builds.install import CONTRIB
+from outlast._internal.postgres.servers.hba import rule_error
+from outlast._internal.postgres.servers.settings import text
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.harmless import LIBRARIES, OF_THE_MACHINE
+from outlast._internal.translate.version import managers_major
 
 
 def fit_to_machine(draft: Draft) -> None:

@@ -11,10 +11,10 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.importers.base import At, Source, shown
-from outlast.plugins._deployment.formats.addresses import LOOPBACK, host_and_port
-from outlast.plugins._deployment.formats.haproxy.parser import parse, read_sections
-from outlast.plugins._deployment.formats.haproxy.sections import (
+from outlast._internal.base.config.importers.base import At, Source, shown
+from outlast._internal.deployment.formats.addresses import LOOPBACK, host_and_port
+from outlast._internal.deployment.formats.haproxy.parser import parse, read_sections
+from outlast._internal.deployment.formats.haproxy.sections import (
     PATRONI_PORT,
     READ,
     READ_PATHS,
@@ -24,7 +24,9 @@ from outlast.plugins._deployment.formats.haproxy.sections import (
     Section,
     Server,
 )
-from outlast.plugins.postgres.importers._haproxy_routing import (
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.haproxy_routing import (
     compare_entry,
     compare_ports,
     compare_servers,
@@ -32,9 +34,7 @@ from outlast.plugins.postgres.importers._haproxy_routing import (
     is_harmless_option,
     is_labs_check,
 )
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.listed_nodes import ListedServer, listed_nodes
+from outlast._internal.translate.listed_nodes import ListedServer, listed_nodes
 
 _BALANCE: Final = ("roundrobin", "static-rr", "leastconn", "first", "source")
 _SERVER_OPTIONS: Final = {

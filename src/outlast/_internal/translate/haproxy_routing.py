@@ -9,18 +9,18 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.config.importers.base import shown
-from outlast.history.wording import joined
-from outlast.plugins._deployment.formats.addresses import (
+from outlast._internal.base.config.importers.base import shown
+from outlast._internal.base.wording import joined
+from outlast._internal.deployment.formats.addresses import (
     WILDCARDS,
     host_and_port,
     in_other_domains,
     is_address,
     machine_of,
 )
-from outlast.plugins._deployment.formats.haproxy.sections import PATRONI_PORT, Line, Section, Server
-from outlast.plugins.postgres.importers._topology import may_reach, nodes_on
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode
+from outlast._internal.deployment.formats.haproxy.sections import PATRONI_PORT, Line, Section, Server
+from outlast._internal.translate.draft import Draft, DraftNode
+from outlast._internal.translate.topology import may_reach, nodes_on
 
 _HARMLESS_LINE: Final = re.compile(
     r"(log(-\S+)?|user|group|uid|gid|chroot|daemon|pidfile|stats|nbthread|cpu-map|ulimit-n|master-worker|node"

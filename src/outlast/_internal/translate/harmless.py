@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.config.formats.base import Path
+from outlast._internal.base.config.formats.base import Path
 
 _MONITORING: Final = (
     r"pg_stat_(statements|kcache|monitor)|auto_explain|"

@@ -15,10 +15,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.importers.base import At, Source, shown
-from outlast.history.wording import joined
-from outlast.plugins._deployment.formats.addresses import is_address
-from outlast.plugins._deployment.formats.hba import (
+from outlast._internal.base.config.importers.base import At, Source, shown
+from outlast._internal.base.wording import joined
+from outlast._internal.deployment.formats.addresses import is_address
+from outlast._internal.deployment.formats.hba import (
     PASSWORD_METHODS,
     REPLICATION,
     TYPES,
@@ -26,11 +26,11 @@ from outlast.plugins._deployment.formats.hba import (
     hba_lines,
     parse_rule,
 )
-from outlast.plugins.postgres.importers._records import HbaRules, NeededLogin
-from outlast.plugins.postgres.importers._topology import nodes_on
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode
-from outlast.plugins.postgres.importers.postgres import TLS_ON, take_hba
-from outlast.plugins.postgres.servers.access import REPLICATOR
+from outlast._internal.postgres.servers.access import REPLICATOR
+from outlast._internal.translate.draft import Draft, DraftNode
+from outlast._internal.translate.postgres import TLS_ON, take_hba
+from outlast._internal.translate.records import HbaRules, NeededLogin
+from outlast._internal.translate.topology import nodes_on
 
 _ADDED: Final = "the lab adds rules that admit all of its nodes and clients"
 

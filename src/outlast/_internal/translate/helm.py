@@ -12,14 +12,14 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.document import Document
-from outlast.config.importers.base import At, Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.values import switch
-from outlast.plugins.postgres.importers._harmless import KUBERNETES_HARMLESS
-from outlast.plugins.postgres.importers.draft import Draft, cluster_name
-from outlast.plugins.postgres.importers.kubernetes import KUBERNETES_ONLY, Resource, lookup, subdocument
-from outlast.plugins.postgres.importers.walk import Walk
+from outlast._internal.base.config.document import Document
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.values import switch
+from outlast._internal.translate.draft import Draft, cluster_name
+from outlast._internal.translate.harmless import KUBERNETES_HARMLESS
+from outlast._internal.translate.kubernetes import KUBERNETES_ONLY, Resource, lookup, subdocument
+from outlast._internal.translate.walk import Walk
 
 Values = Mapping[str, JsonValue]
 CHART_DEFAULT: Final = "the chart's default"

@@ -6,31 +6,31 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.document import dotted
-from outlast.config.formats.base import UnknownFormatError
-from outlast.config.importers.base import Action, At, ImportNote, Source
-from outlast.config.importers.importer import Importer, ReadsTogether
-from outlast.config.importers.registry import importer_of
-from outlast.config.overrides import apply_overrides
-from outlast.config.validate import validate
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.builds.chosen import PRELOADS as PRELOADS
-from outlast.plugins.postgres.importers import conflicts, sync_guard
-from outlast.plugins.postgres.importers._differences import differences_of
-from outlast.plugins.postgres.importers._hba import compare_hba
-from outlast.plugins.postgres.importers._other_files import find_files, note_unread
-from outlast.plugins.postgres.importers._topology import compare_topology
-from outlast.plugins.postgres.importers.draft import Draft, cluster_name
-from outlast.plugins.postgres.importers.evidence import Basis, Caveat, Fact, ImportedFact, ImportOptions
-from outlast.plugins.postgres.importers.facts import facts_of
-from outlast.plugins.postgres.importers.fitting import fit_to_machine
-from outlast.plugins.postgres.importers.machine import Machine
-from outlast.plugins.postgres.importers.options import normalised, setting_option, withdraw_overridden
-from outlast.plugins.postgres.importers.placeholders import check_templates, naming_templates
-from outlast.plugins.postgres.importers.postgres import UNFILLED_VERSION
-from outlast.plugins.postgres.system import PostgresSystem
-from outlast.systems.registry import system
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.document import dotted
+from outlast._internal.base.config.formats.base import UnknownFormatError
+from outlast._internal.base.config.importers.base import Action, At, ImportNote, Source
+from outlast._internal.base.config.importers.importer import Importer, ReadsTogether
+from outlast._internal.base.config.importers.registry import importer_of
+from outlast._internal.base.config.overrides import apply_overrides
+from outlast._internal.base.config.validate import validate
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres.builds.chosen import PRELOADS as PRELOADS
+from outlast._internal.postgres.system import PostgresSystem
+from outlast._internal.translate import conflicts, sync_guard
+from outlast._internal.translate.differences import differences_of
+from outlast._internal.translate.draft import Draft, cluster_name
+from outlast._internal.translate.evidence import Basis, Caveat, Fact, ImportedFact, ImportOptions
+from outlast._internal.translate.facts import facts_of
+from outlast._internal.translate.fitting import fit_to_machine
+from outlast._internal.translate.hba import compare_hba
+from outlast._internal.translate.machine import Machine
+from outlast._internal.translate.options import normalised, setting_option, withdraw_overridden
+from outlast._internal.translate.other_files import find_files, note_unread
+from outlast._internal.translate.placeholders import check_templates, naming_templates
+from outlast._internal.translate.postgres import UNFILLED_VERSION
+from outlast._internal.translate.topology import compare_topology
 
 _CHECKSUMS_BY_DEFAULT = 18
 """The first PostgreSQL whose initdb turns data checksums on."""

@@ -9,21 +9,21 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.cluster import NODES_MAX
-from outlast.config.document import Document, kind_of
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import At, Source
-from outlast.history.wording import plural
-from outlast.plugins._deployment.formats.values import switch
-from outlast.plugins.postgres.importers.draft import Draft, cluster_name
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.postgres import (
+from outlast._internal.base.config.cluster import NODES_MAX
+from outlast._internal.base.config.document import Document, kind_of
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.base.wording import plural
+from outlast._internal.deployment.formats.values import switch
+from outlast._internal.translate.draft import Draft, cluster_name
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.postgres import (
     note_unfilled_version,
     take_version,
     warn_of_one_server,
     why_no_user,
 )
-from outlast.plugins.postgres.importers.walk import Walk
+from outlast._internal.translate.walk import Walk
 
 KUBERNETES_ONLY: Final = "applies only to Kubernetes"
 

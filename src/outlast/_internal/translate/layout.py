@@ -8,16 +8,16 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.document import Document, Place
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import At
-from outlast.config.sections import SECTIONS
-from outlast.config.traits import traits_of
-from outlast.history.wording import plural
-from outlast.plugins._deployment.formats.addresses import is_address
-from outlast.plugins.postgres.importers.draft_state import NODES_DEFAULT, SUBNET, DraftNode, DraftState
-from outlast.plugins.postgres.servers.access import own_rules
-from outlast.registry import Registry
+from outlast._internal.base.config.document import Document, Place
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import At
+from outlast._internal.base.config.sections import SECTIONS
+from outlast._internal.base.config.traits import traits_of
+from outlast._internal.base.registry import Registry
+from outlast._internal.base.wording import plural
+from outlast._internal.deployment.formats.addresses import is_address
+from outlast._internal.postgres.servers.access import own_rules
+from outlast._internal.translate.draft_state import NODES_DEFAULT, SUBNET, DraftNode, DraftState
 
 _PREFIX_MIN: Final = 16
 _PREFIX_MAX: Final = 24

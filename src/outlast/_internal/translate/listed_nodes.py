@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from outlast.config.importers.base import At
-from outlast.plugins._deployment.formats.addresses import LOOPBACK
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode
+from outlast._internal.base.config.importers.base import At
+from outlast._internal.deployment.formats.addresses import LOOPBACK
+from outlast._internal.translate.draft import Draft, DraftNode
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from outlast.config.document import did_you_mean
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import At
-from outlast.config.overrides import Override, parse_override
-from outlast.config.traits import traits_of
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import ImportOptions, Precedence
-from outlast.registry import Registry
+from outlast._internal.base.config.document import did_you_mean
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import At
+from outlast._internal.base.config.overrides import Override, parse_override
+from outlast._internal.base.config.traits import traits_of
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.registry import Registry
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import ImportOptions, Precedence
 
 
 def normalised(options: ImportOptions) -> ImportOptions:

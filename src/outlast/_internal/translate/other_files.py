@@ -9,11 +9,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from outlast.config.importers.base import At, Source
-from outlast.config.importers.registry import importer_of
-from outlast.errors import ConfigError
-from outlast.history._lab_differences import ReplacedPart
-from outlast.plugins.postgres.importers.draft import Draft
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.base.config.importers.registry import importer_of
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import ReplacedPart
+from outlast._internal.translate.draft import Draft
 
 _ENTRIES_MAX: Final = 5000
 _COMPOSE_FILE: Final = re.compile(r"(docker-)?compose\.ya?ml")

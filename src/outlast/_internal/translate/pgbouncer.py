@@ -7,16 +7,16 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
-from outlast.config.formats.text import without_comment
-from outlast.config.importers.assignments import Assignment
-from outlast.config.importers.base import At, Source, is_secret, shown
-from outlast.plugins._deployment.formats.addresses import WILDCARDS, machine_of
-from outlast.plugins._deployment.formats.pgbouncer import GENERAL, INCLUDE, PgbouncerReader, options_of
-from outlast.plugins._deployment.formats.values import words_of
-from outlast.plugins.postgres.importers._topology import may_reach, nodes_on
-from outlast.plugins.postgres.importers.conf_file import included, last_lines
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Precedence
+from outlast._internal.base.config.formats.text import without_comment
+from outlast._internal.base.config.importers.assignments import Assignment
+from outlast._internal.base.config.importers.base import At, Source, is_secret, shown
+from outlast._internal.deployment.formats.addresses import WILDCARDS, machine_of
+from outlast._internal.deployment.formats.pgbouncer import GENERAL, INCLUDE, PgbouncerReader, options_of
+from outlast._internal.deployment.formats.values import words_of
+from outlast._internal.translate.conf_file import included, last_lines
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Precedence
+from outlast._internal.translate.topology import may_reach, nodes_on
 
 _OURS: Final = (
     "listen_addr",

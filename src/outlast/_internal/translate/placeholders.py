@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from outlast.config.formats.base import UnrenderedError
-from outlast.config.formats.templates import placeholder_in, placeholder_on_line, unfilled
-from outlast.config.importers.base import Action, At, ImportNote, Source, is_secret
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.importers.draft import Draft
+from outlast._internal.base.config.formats.base import UnrenderedError
+from outlast._internal.base.config.formats.templates import placeholder_in, placeholder_on_line, unfilled
+from outlast._internal.base.config.importers.base import Action, At, ImportNote, Source, is_secret
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.translate.draft import Draft
 
 _LINES_SHOWN = 8
 

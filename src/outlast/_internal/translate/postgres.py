@@ -9,21 +9,21 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast._secrets.suspects import may_hold_secret
-from outlast.config.formats.templates import ANY_PLACEHOLDER
-from outlast.config.importers.base import Action, At, ImportNote, is_secret, shown
-from outlast.plugins._deployment.formats.conf_units import as_boolean
-from outlast.plugins._deployment.formats.hba import TYPES
-from outlast.plugins._deployment.formats.values import switch, words_of
-from outlast.plugins.postgres.builds.install import NEWEST_MAJOR, OLDEST_MAJOR
-from outlast.plugins.postgres.importers._harmless import (
+from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
+from outlast._internal.base.config.importers.base import Action, At, ImportNote, is_secret, shown
+from outlast._internal.base.secrets.suspects import may_hold_secret
+from outlast._internal.deployment.formats.conf_units import as_boolean
+from outlast._internal.deployment.formats.hba import TYPES
+from outlast._internal.deployment.formats.values import switch, words_of
+from outlast._internal.postgres.builds.install import NEWEST_MAJOR, OLDEST_MAJOR
+from outlast._internal.postgres.servers.access import REPLICATOR, SUPERUSER
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Fact, Precedence
+from outlast._internal.translate.harmless import (
     PARAMETERS,
     SECRET_LEFT_OUT,
     is_volatile,
 )
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Fact, Precedence
-from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
 
 BUFFERS_MAX_MB: Final = 512
 """The largest ``shared_buffers`` that an import keeps, because all of a lab's servers share one machine."""

@@ -10,18 +10,18 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.config.importers.assignments import Assignment
-from outlast.config.importers.base import Action, At, Source, shown
-from outlast.plugins._deployment.formats.addresses import is_address
-from outlast.plugins._deployment.formats.conf import AUTO_CONF
-from outlast.plugins._deployment.formats.values import connection_options
-from outlast.plugins._deployment.releases import version_in
-from outlast.plugins.postgres.importers._topology import nodes_on
-from outlast.plugins.postgres.importers.conf_file import last_lines, read_conf
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.postgres import take_parameters, take_version
-from outlast.plugins.postgres.importers.synchronous import parse_standby_names, take_standby_names
+from outlast._internal.base.config.importers.assignments import Assignment
+from outlast._internal.base.config.importers.base import Action, At, Source, shown
+from outlast._internal.deployment.formats.addresses import is_address
+from outlast._internal.deployment.formats.conf import AUTO_CONF
+from outlast._internal.deployment.formats.values import connection_options
+from outlast._internal.deployment.releases import version_in
+from outlast._internal.translate.conf_file import last_lines, read_conf
+from outlast._internal.translate.draft import Draft, DraftNode
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.postgres import take_parameters, take_version
+from outlast._internal.translate.synchronous import parse_standby_names, take_standby_names
+from outlast._internal.translate.topology import nodes_on
 
 IN_POSTGRESQL_CONF: Final = "set in postgresql.conf, which was not imported"
 """The reason that other importers give when a setting is unknown because it is in postgresql.conf.

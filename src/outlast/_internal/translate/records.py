@@ -8,8 +8,8 @@ from typing import Literal
 
 from pydantic import JsonValue
 
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import At
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import At
 
 LoginOrigin = Literal["peer", "own address", "loopback", "socket"]
 

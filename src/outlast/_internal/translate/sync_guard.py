@@ -8,12 +8,12 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.importers.base import Action, At, Source, shown
-from outlast.history.wording import plural
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Basis, FactEvidence
-from outlast.plugins.postgres.importers.facts import SYNC_KEYS
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.importers.base import Action, At, Source, shown
+from outlast._internal.base.wording import plural
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Basis, FactEvidence
+from outlast._internal.translate.facts import SYNC_KEYS
 
 _SYNC_KEY: Final = re.compile(
     r"synchronous[._]?(mode|standby_names|replicas)|(min|max)SyncReplicas|number.sync.standbys", re.IGNORECASE

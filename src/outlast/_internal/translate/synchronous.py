@@ -9,9 +9,9 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.importers.base import At, shown
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.servers._standby_names import VALID_NAMES, StandbyNames, standby_names
+from outlast._internal.base.config.importers.base import At, shown
+from outlast._internal.deployment.formats.standby_names import VALID_NAMES, StandbyNames, standby_names
+from outlast._internal.translate.draft import Draft
 
 _NO_WAIT: Final = ("off", "local", "false", "no", "0")
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from outlast.config.importers.importer import ChecksSettings
-from outlast.config.importers.registry import IMPORTERS
-from outlast.errors import UnavailableError
-from outlast.plugins.postgres.builds.install import CONTRIB, PostgresInstall, find, installed
-from outlast.plugins.postgres.routes import pgbouncer
-from outlast.plugins.postgres.servers.parameter_check import has_libraries, refusals
+from outlast._internal.base.config.importers.importer import ChecksSettings
+from outlast._internal.base.config.importers.registry import IMPORTERS
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.postgres.builds.install import CONTRIB, PostgresInstall, find, installed
+from outlast._internal.postgres.routes import pgbouncer
+from outlast._internal.postgres.servers.parameter_check import has_libraries, refusals
 
 
 class ThisMachine:

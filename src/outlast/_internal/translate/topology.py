@@ -7,22 +7,22 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.importers.base import At, shown
-from outlast.history.wording import joined, plural
-from outlast.plugins._deployment.formats.addresses import (
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.importers.base import At, shown
+from outlast._internal.base.wording import joined, plural
+from outlast._internal.deployment.formats.addresses import (
     LOOPBACK,
     WILDCARDS,
     in_other_domains,
     is_address,
     machine_of,
 )
-from outlast.plugins._deployment.formats.values import switch
-from outlast.plugins.postgres.importers._harmless import is_harmless_key
-from outlast.plugins.postgres.importers._records import FileCopy
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode
-from outlast.plugins.postgres.importers.evidence import location
-from outlast.plugins.postgres.section import POSTGRESQL
+from outlast._internal.deployment.formats.values import switch
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.translate.draft import Draft, DraftNode
+from outlast._internal.translate.evidence import location
+from outlast._internal.translate.harmless import is_harmless_key
+from outlast._internal.translate.records import FileCopy
 
 
 def nodes_on(draft: Draft, host: str) -> list[DraftNode]:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import contextlib
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.system import PostgresSystem
-from outlast.systems.registry import system
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres.system import PostgresSystem
+from outlast._internal.translate.draft import Draft
 
 
 def managers_major(draft: Draft) -> int | None:

@@ -8,11 +8,11 @@ from dataclasses import replace
 
 from pydantic import JsonValue
 
-from outlast.config.document import Document, dotted, kind_of
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import At, is_secret
-from outlast.plugins.postgres.importers._harmless import is_password
-from outlast.plugins.postgres.importers.draft import Draft
+from outlast._internal.base.config.document import Document, dotted, kind_of
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import At, is_secret
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.harmless import is_password
 
 Mapped = dict[str, JsonValue]
 

@@ -3,10 +3,10 @@
 import random
 from collections.abc import Mapping
 
-from outlast.faults.base import Effect, Injection
-from outlast.history.documents import JSON
-from outlast.plugins.postgres.faults.sql_fault import SqlFault
-from outlast.systems.base import Cluster, HasServers
+from outlast._internal.base.documents import JSON
+from outlast._internal.drill.faults.base import Effect, Injection
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.postgres.faults.sql_fault import SqlFault
 
 
 class PlantedLoss(SqlFault):

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from outlast.config.document import Document
-from outlast.config.importers.registry import IMPORTERS
-from outlast.errors import ConfigError
-from outlast.plugins._stack.subject import read_subject
-from outlast.plugins.attached.live_configuration import LiveConfiguration
-from outlast.plugins.patroni.importers.patroni import PatroniImporter
-from outlast.plugins.patroni.live_configuration import take_answers
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode
+from outlast._internal.assess.sources.subject import read_subject
+from outlast._internal.base.config.document import Document
+from outlast._internal.base.config.importers.registry import IMPORTERS
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.places.attached.live_configuration import LiveConfiguration
+from outlast._internal.systems.patroni.importers.patroni import PatroniImporter
+from outlast._internal.systems.patroni.live_configuration import take_answers
+from outlast._internal.translate.draft import Draft, DraftNode
 
 PATRONI = "scope: shop\nname: db1\nbootstrap:\n  dcs:\n    ttl: 40\n"
 COMPOSE = "services:\n  db1:\n    image: patroni\n    volumes: ['./patroni.yml:/etc/patroni.yml']\n"

@@ -9,9 +9,9 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from tests.unit.config.importers.test_importers import Machine
 
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.importers.evidence import ImportOptions
-from outlast.plugins.postgres.importers.importing import Imported, import_files
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.translate.evidence import ImportOptions
+from outlast._internal.translate.importing import Imported, import_files
 
 PATRONI_YML = "scope: shop\nbootstrap:\n  dcs:\n    ttl: 25\n    loop_wait: 5\n    synchronous_mode: true\n"
 PRIMARY = "  one: {image: 'postgres:16', command: postgres -c wal_level=replica}\n"

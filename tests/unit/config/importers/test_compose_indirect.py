@@ -16,8 +16,8 @@ from tests.unit.config.importers.test_compose_clusters import (
 )
 from tests.unit.config.importers.test_importers import Machine
 
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.importers.importing import Imported, import_files
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.translate.importing import Imported, import_files
 
 PROXY = "  gate: {image: nginx, volumes: [./gate.conf:/etc/nginx/nginx.conf]}\n"
 PROXIED = STANDBY.replace("-h one", "-h gate") + STANDBY.replace("-h one", "-h gate").replace("two", "three")

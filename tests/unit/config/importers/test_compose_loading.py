@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from outlast.config.importers.base import At, Source
-from outlast.errors import ConfigError
-from outlast.plugins.compose.importer.compose_files import load_project
-from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.variables import interpolate
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.compose.compose_files import load_project
+from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.variables import interpolate
 
 AT = At("compose.yml", 3, "image")
 

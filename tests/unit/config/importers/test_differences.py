@@ -7,17 +7,17 @@ import re
 import pytest
 from sound_files import PATRONI, PGPOOL, POOLED, REPMGR, edited, imported, write
 
-from outlast.config import load_cluster, load_drill
-from outlast.config.writing import written
-from outlast.errors import ConfigError
-from outlast.experiments.single_drill import plan_requested
-from outlast.history._lab_differences import described
-from outlast.plugins._stack.subject import read_subject
-from outlast.plugins.postgres.importers.cluster_file import checked
-from outlast.plugins.postgres.importers.importing import import_files
-from outlast.plugins.postgres.importers.this_machine import ThisMachine
-from outlast.plugins.repmgr import settings as repmgr
-from outlast.run.request import RunRequest
+from outlast._internal.assess.sources.subject import read_subject
+from outlast._internal.base.config import load_cluster, load_drill
+from outlast._internal.base.config.writing import written
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import described
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.experiments.single_drill import plan_requested
+from outlast._internal.systems.repmgr import settings as repmgr
+from outlast._internal.translate.cluster_file import checked
+from outlast._internal.translate.importing import import_files
+from outlast._internal.translate.this_machine import ThisMachine
 
 KEEPALIVED = "# the balancers\nvrrp_instance db {\n  virtual_ipaddress { 192.0.2.50 }\n}\n"
 CNPG = "apiVersion: postgresql.cnpg.io/v1\nkind: Cluster\nmetadata: {name: shop}\nspec: {instances: 3}\n"

@@ -8,16 +8,16 @@ from typing import Any
 
 import pytest
 
-from outlast.config import load_cluster
-from outlast.config.importers.base import Action, At
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.importers import importing
-from outlast.plugins.postgres.importers.cluster_file import cluster_text
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Basis, Fact, ImportOptions, Precedence
-from outlast.plugins.postgres.importers.importing import Imported, import_files
-from outlast.plugins.postgres.importers.this_machine import ThisMachine
-from outlast.plugins.postgres.section import POSTGRESQL
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.importers.base import Action, At
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.translate import importing
+from outlast._internal.translate.cluster_file import cluster_text
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Basis, Fact, ImportOptions, Precedence
+from outlast._internal.translate.importing import Imported, import_files
+from outlast._internal.translate.this_machine import ThisMachine
 
 Reader = Callable[[Draft, Callable[[int], At]], None]
 

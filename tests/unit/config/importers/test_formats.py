@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 from tests.unit.config.importers.test_importers import SAMPLES, SETS, imported, said, sample
 
-from outlast.config import load_cluster
-from outlast.config.importers.base import Action, without_secrets
-from outlast.config.writing import written
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.model.patroni_dynamic import effective_timing
-from outlast.plugins.postgres.importers.this_machine import ThisMachine
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.importers.base import Action, without_secrets
+from outlast._internal.base.config.writing import written
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.model.patroni_dynamic import effective_timing
+from outlast._internal.translate.this_machine import ThisMachine
 
 TAKEN, CHANGED, LEFT_OUT = Action.TAKEN, Action.CHANGED, Action.LEFT_OUT
 

@@ -11,12 +11,12 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from outlast.config import ClusterSpec, load_cluster, to_document
-from outlast.config.importers.base import Action, Source
-from outlast.config.importers.registry import IMPORTERS, importer_of
-from outlast.config.writing import written
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.importers.importing import Imported, import_files
+from outlast._internal.base.config import ClusterSpec, load_cluster, to_document
+from outlast._internal.base.config.importers.base import Action, Source
+from outlast._internal.base.config.importers.registry import IMPORTERS, importer_of
+from outlast._internal.base.config.writing import written
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.translate.importing import Imported, import_files
 
 SAMPLES = Path(__file__).parents[4] / "examples" / "imports"
 SETS: Mapping[str, tuple[str, ...]] = {

@@ -8,8 +8,8 @@ import pytest
 from tests.unit.config.importers.test_importers import SAMPLES, imported, sample
 from tests.unit.config.importers.test_patroni_files import read, warnings
 
-from outlast.errors import ConfigError
-from outlast.plugins.patroni.settings import PatroniTiming, timing
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.systems.patroni.settings import PatroniTiming, timing
 
 INVENTORY = """
 [etcd_cluster]

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from outlast.errors import ConfigError
-from outlast.plugins.patroni.settings import PatroniTiming, timing
-from outlast.plugins.postgres.importers.evidence import Basis, Fact, ImportOptions
-from outlast.plugins.postgres.importers.importing import Imported, import_files
-from outlast.plugins.postgres.importers.this_machine import ThisMachine
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.systems.patroni.settings import PatroniTiming, timing
+from outlast._internal.translate.evidence import Basis, Fact, ImportOptions
+from outlast._internal.translate.importing import Imported, import_files
+from outlast._internal.translate.this_machine import ThisMachine
 
 CNPG = "apiVersion: postgresql.cnpg.io/v1\nkind: Cluster\nmetadata: {name: db}\nspec:\n  instances: 3\n"
 ZALANDO = (

@@ -17,7 +17,7 @@ from tests.unit.config.importers.test_compose_clusters import (
 from tests.unit.config.importers.test_importers import Machine
 from tests.unit.config.importers.test_inventories import INVENTORY
 
-from outlast.plugins.postgres.importers.importing import Imported, import_files
+from outlast._internal.translate.importing import Imported, import_files
 
 OWN_IMAGE = (
     "  one: {image: acme/store}\n"

@@ -8,10 +8,10 @@ import pytest
 import yaml
 from tests.unit.config.importers.test_importers import SAMPLES, Machine
 
-from outlast.errors import ConfigError
-from outlast.plugins.patroni import settings
-from outlast.plugins.postgres.importers.evidence import ImportOptions
-from outlast.plugins.postgres.importers.importing import Imported, import_files
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.systems.patroni import settings
+from outlast._internal.translate.evidence import ImportOptions
+from outlast._internal.translate.importing import Imported, import_files
 
 
 def read(directory: Path, *texts: str, cluster: str | None = None) -> Imported:

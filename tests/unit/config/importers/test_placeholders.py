@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from tests.unit.config.importers.test_importers import imported
 
-from outlast.errors import ConfigError
+from outlast._internal.base.errors import ConfigError
 
 PGPOOL = "backend_hostname0 = 'db1'\nbackend_hostname1 = 'db2'\n"
 

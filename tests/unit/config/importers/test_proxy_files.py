@@ -8,8 +8,8 @@ import pytest
 from tests.unit.config.importers.test_importers import imported
 from tests.unit.config.importers.test_server_files import warnings, write
 
-from outlast.errors import ConfigError
-from outlast.plugins.pgpool.refusals import refusals
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.systems.pgpool.refusals import refusals
 
 BACKENDS = ("backend_hostname0 = 'db1'", "backend_hostname1 = 'db2'")
 

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from outlast.history.assessment import ConfigChange
-from outlast.plugins._stack.subject import read_subject
-from outlast.plugins.pgpool.settings import LEASE
+from outlast._internal.assess.sources.subject import read_subject
+from outlast._internal.results.history.assessment import ConfigChange
+from outlast._internal.systems.pgpool.settings import LEASE
 
 PATRONI = """\
 scope: shop   # the cluster

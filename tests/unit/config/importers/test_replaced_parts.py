@@ -6,10 +6,10 @@ import pytest
 from program import outlast_in_process
 from sound_files import PATRONI, PGPOOL, POOLED, REPMGR, edited, imported, write
 
-from outlast.checkers._lab_differences import unless_replaced
-from outlast.checkers.base import Finding, Verdict
-from outlast.config import load_cluster, to_document
-from outlast.config.writing import written
+from outlast._internal.base.config import load_cluster, to_document
+from outlast._internal.base.config.writing import written
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.lab_differences import unless_replaced
 
 AUTOBASE = """\
 [etcd_cluster]

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 from tests.unit.config.importers.test_importers import Machine, imported
 
-from outlast.config.importers.base import Source
-from outlast.config.importers.registry import importer_of
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.importers.draft import Draft
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.config.importers.registry import importer_of
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.translate.draft import Draft
 
 
 def write(folder: Path, name: str, *lines: str) -> Path:

@@ -8,9 +8,9 @@ import pytest
 from tests.unit.config.importers.test_compose_clusters import PATRONI_YML, names, pair, project, warnings
 from tests.unit.config.importers.test_importers import Machine
 
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.importers.evidence import ImportOptions
-from outlast.plugins.postgres.importers.importing import Imported, import_files
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.translate.evidence import ImportOptions
+from outlast._internal.translate.importing import Imported, import_files
 
 MOUNTED = pair("{image: patroni, volumes: [./p.yml:/etc/patroni.yml]}")
 ZALANDO = (

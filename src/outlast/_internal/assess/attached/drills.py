@@ -6,11 +6,11 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final
 
-from outlast.config import DrillSpec, TimelineEntry
-from outlast.config.target_lists import split_targets
-from outlast.faults._losses import LOSSES
-from outlast.faults.process.process_signal import MANAGER
-from outlast.systems.assessment import FailureMode
+from outlast._internal.base.config import DrillSpec, TimelineEntry
+from outlast._internal.base.config.target_lists import split_targets
+from outlast._internal.drill.faults.losses import LOSSES
+from outlast._internal.drill.faults.process.process_signal import MANAGER
+from outlast._internal.lab.interfaces.assessment import FailureMode
 
 _RECOVERY_S: Final = 180.0
 """The minimum of a drill's recovery timeout. After a watchdog reset, a real machine is slower than a lab host."""

@@ -9,16 +9,16 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ConfigError, HistoryError
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.files import write_atomic
-from outlast.history.assessment import Assessment, TestedFailure
-from outlast.history.assessment_store import load_assessment
-from outlast.history.store import load_run
-from outlast.hosts.state import run_folders
-from outlast.plugins.attached._assess.place import PlaceRequest, run_end_of
-from outlast.plugins.attached.spec import AttachedSpec
-from outlast.report.run_report import run_report
+from outlast._internal.assess.attached.place import PlaceRequest, run_end_of
+from outlast._internal.base.errors import ConfigError, HistoryError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.hosts.state import run_folders
+from outlast._internal.places.attached.spec import AttachedSpec
+from outlast._internal.results.history.assessment import Assessment, TestedFailure
+from outlast._internal.results.history.assessment_store import load_assessment
+from outlast._internal.results.history.store import load_run
+from outlast._internal.results.report.run_report import run_report
 
 _FILE: Final = "in-place.json"
 

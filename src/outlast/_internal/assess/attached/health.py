@@ -6,17 +6,17 @@ import contextlib
 from collections.abc import Callable, Mapping, Set
 from typing import Final
 
-from outlast.errors import ClusterError, HostError, OutlastError
-from outlast.experiments.assess._place import PlaceUnusableError
-from outlast.faults import journal
-from outlast.plugins._deployment.services import HostService
-from outlast.plugins.attached._assess.repair import repair_steps
-from outlast.plugins.attached._client_path import route_trouble, stopped_units, unit_trouble
-from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.plugins.attached.session import SCHEMA_NOTE
-from outlast.systems.base import ClusterView
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import unscaled
+from outlast._internal.assess.attached.repair import repair_steps
+from outlast._internal.assess.place import PlaceUnusableError
+from outlast._internal.base.errors import ClusterError, HostError, OutlastError
+from outlast._internal.base.timeout_scaling import unscaled
+from outlast._internal.deployment.services import HostService
+from outlast._internal.drill.faults import journal
+from outlast._internal.lab.interfaces.base import ClusterView
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.attached.client_path import route_trouble, stopped_units, unit_trouble
+from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.places.attached.session import SCHEMA_NOTE
 
 HEALTH_TIMEOUT_S: Final = 120.0
 

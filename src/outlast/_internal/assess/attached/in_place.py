@@ -9,41 +9,41 @@ from functools import cached_property
 from pkgutil import resolve_name
 from typing import Final
 
-from outlast.clusters import lookup
-from outlast.config import ClusterSpec
-from outlast.config.drill import ENTRY_HOST
-from outlast.errors import ClusterError, ConfigError, UnavailableError
-from outlast.experiments.assess._place import (
+from outlast._internal.assess.attached import earlier
+from outlast._internal.assess.attached.drills import on_lab
+from outlast._internal.assess.attached.health import HEALTH_TIMEOUT_S, healthy_primary, is_healthy_without
+from outlast._internal.assess.attached.place import ONLY_IN_A_LAB, AttachedPlace, PlaceRequest
+from outlast._internal.assess.attached.reading import RunningDeployment, on_hosts, read_deployment
+from outlast._internal.assess.attached.repair import repmgr_services
+from outlast._internal.assess.place import (
     AwaitsOperatorError,
     ExcludedFailure,
     PlacedRun,
     PlaceUnusableError,
 )
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.faults.registry import fault
-from outlast.history._assessment_plan import AssessmentPlan
-from outlast.history.assessment import Assessment, TestedFailure, TriedRemedy, UntestedItem
-from outlast.plugins._deployment.services import HostService
-from outlast.plugins._stack.client_path import PROXIES
-from outlast.plugins._stack.reader import stack_of
-from outlast.plugins._stack.review import review_clusters
-from outlast.plugins._stack.section import SYSTEM, facts_of
-from outlast.plugins._stack.service_failures import postgres_starts_at_boot
-from outlast.plugins.attached._assess import earlier
-from outlast.plugins.attached._assess.drills import on_lab
-from outlast.plugins.attached._assess.health import HEALTH_TIMEOUT_S, healthy_primary, is_healthy_without
-from outlast.plugins.attached._assess.place import ONLY_IN_A_LAB, AttachedPlace, PlaceRequest
-from outlast.plugins.attached._assess.reading import RunningDeployment, on_hosts, read_deployment
-from outlast.plugins.attached._assess.repair import repmgr_services
-from outlast.plugins.attached._client_path import unit_trouble
-from outlast.plugins.attached._other_writers import refuse_other_writers
-from outlast.plugins.attached.faults._lifelines import LifelineError
-from outlast.plugins.attached.faults.guard import GuardedFault
-from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.plugins.attached.session import reserved
-from outlast.plugins.attached.spec import REBUILDS
-from outlast.run.plan import make_plan
-from outlast.systems.assessment import FailureMode
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.config.drill import ENTRY_HOST
+from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
+from outlast._internal.deployment.services import HostService
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.run.plan import make_plan
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.places.as_written.production.client_path import PROXIES
+from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.scenarios.service_failures import postgres_starts_at_boot
+from outlast._internal.places.as_written.section import SYSTEM, facts_of
+from outlast._internal.places.attached.client_path import unit_trouble
+from outlast._internal.places.attached.faults.guard import GuardedFault
+from outlast._internal.places.attached.faults.lifelines import LifelineError
+from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.places.attached.other_writers import refuse_other_writers
+from outlast._internal.places.attached.session import reserved
+from outlast._internal.places.attached.spec import REBUILDS
+from outlast._internal.results.history.assessment import Assessment, TestedFailure, TriedRemedy, UntestedItem
+from outlast._internal.results.history.assessment_plan import AssessmentPlan
+from outlast._internal.review.files import review_clusters
 
 _SAFE: Final = (
     *("host_frozen", "host_power_off", "host_shutdown", "net_partition"),

@@ -9,37 +9,37 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from outlast._secrets import redacted_command
-from outlast.clock import deadline_ns, now_ns
-from outlast.clusters import lookup
-from outlast.config import ClusterSpec, DrillSpec
-from outlast.errors import ConfigError, OutlastError, UnavailableError
-from outlast.experiments.assess._place import ExcludedFailure, PlacedRun
-from outlast.experiments.campaigns.executor import run_end
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.history._assessment_plan import AssessmentPlan
-from outlast.history._lab_differences import MANAGER_STAYS_DOWN, LabDifference
-from outlast.history._review import ReviewItem
-from outlast.history._rule_settings import RULE_SETTINGS
-from outlast.history.assessment import Assessment, UntestedItem
-from outlast.plugins._stack.failures import StackFailures
-from outlast.plugins._stack.reader import stack_of
-from outlast.plugins._stack.section import SYSTEM, facts_of
-from outlast.plugins._stack.versions.choice import stated_versions
-from outlast.plugins.attached._assess.drills import for_attached, harshness, is_about_one_host, on_lab
-from outlast.plugins.attached._assess.health import healthy_primary
-from outlast.plugins.attached._host_facts import NodeHosts
-from outlast.plugins.attached._refusals import DrillRefusal, RefusalKind, drill_refusal
-from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.plugins.attached.spec import AttachedSpec
-from outlast.plugins.postgres.importers._assessed_cluster import AssessedCluster
-from outlast.report.run_report import RunReport
-from outlast.run.drill import run_drill
-from outlast.run.prepare import plan_drill, prepare_drill
-from outlast.run.request import RunRequest
-from outlast.systems.assessment import FailureMode
-from outlast.systems.base import OutageModel
-from outlast.systems.registry import system
+from outlast._internal.assess.attached.drills import for_attached, harshness, is_about_one_host, on_lab
+from outlast._internal.assess.attached.health import healthy_primary
+from outlast._internal.assess.place import ExcludedFailure, PlacedRun
+from outlast._internal.base.clock import deadline_ns, now_ns
+from outlast._internal.base.config import ClusterSpec, DrillSpec
+from outlast._internal.base.errors import ConfigError, OutlastError, UnavailableError
+from outlast._internal.base.lab_differences import MANAGER_STAYS_DOWN, LabDifference
+from outlast._internal.base.secrets import redacted_command
+from outlast._internal.drill.run.drill import run_drill
+from outlast._internal.drill.run.prepare import plan_drill, prepare_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.experiments.campaigns.executor import run_end
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.lab.interfaces.base import OutageModel
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.scenarios.failures import StackFailures
+from outlast._internal.places.as_written.section import SYSTEM, facts_of
+from outlast._internal.places.as_written.software.choice import stated_versions
+from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.places.attached.host_facts import NodeHosts
+from outlast._internal.places.attached.refusals import DrillRefusal, RefusalKind, drill_refusal
+from outlast._internal.places.attached.spec import AttachedSpec
+from outlast._internal.results.history.assessment import Assessment, UntestedItem
+from outlast._internal.results.history.assessment_plan import AssessmentPlan
+from outlast._internal.results.history.review import ReviewItem
+from outlast._internal.results.history.rule_settings import RULE_SETTINGS
+from outlast._internal.results.report.run_report import RunReport
+from outlast._internal.translate.assessed_cluster import AssessedCluster
 
 _NO_RESTART: Final = LabDifference(file="", yours=MANAGER_STAYS_DOWN, lab="", decisive=False)
 """A marker in a spec's ``differences``. It stops a drill from restarting Patroni one second after killing Patroni.

@@ -13,26 +13,26 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.config import ClusterSpec, to_document
-from outlast.errors import ConfigError
-from outlast.history._review import ReviewItem
-from outlast.history.assessment import ConfigChange
-from outlast.plugins._deployment.facts.model import FACTS_FILE
-from outlast.plugins._deployment.hosts import VERSIONS_FILE
-from outlast.plugins._stack.client_path import entry_addresses
-from outlast.plugins._stack.collect.output import collect_hosts
-from outlast.plugins._stack.entry import virtual_addresses
-from outlast.plugins._stack.fixes import changes_of
-from outlast.plugins._stack.patches import relative_name
-from outlast.plugins._stack.reader import describe, stack_of
-from outlast.plugins._stack.review.observed import COLLECT_AGAIN
-from outlast.plugins._stack.section import SYSTEM, facts_of
-from outlast.plugins._stack.subject import read_subject
-from outlast.plugins.attached._assess.place import PlaceRequest
-from outlast.plugins.attached._ssh.discovery import refresh_shared
-from outlast.plugins.attached.spec import AttachedSpec
-from outlast.plugins.postgres.importers._assessed_cluster import AssessedCluster
-from outlast.systems.registry import system
+from outlast._internal.assess.attached.place import PlaceRequest
+from outlast._internal.assess.sources.subject import read_subject
+from outlast._internal.base.config import ClusterSpec, to_document
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.collect.output import collect_hosts
+from outlast._internal.deployment.facts.model import FACTS_FILE
+from outlast._internal.deployment.hosts import VERSIONS_FILE
+from outlast._internal.deployment.stack.patches import relative_name
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.as_written.production.client_path import entry_addresses
+from outlast._internal.places.as_written.production.entry import virtual_addresses
+from outlast._internal.places.as_written.reading.reader import describe, stack_of
+from outlast._internal.places.as_written.remedies.fixes import changes_of
+from outlast._internal.places.as_written.section import SYSTEM, facts_of
+from outlast._internal.places.attached.spec import AttachedSpec
+from outlast._internal.places.attached.ssh.discovery import refresh_shared
+from outlast._internal.results.history.assessment import ConfigChange
+from outlast._internal.results.history.review import ReviewItem
+from outlast._internal.review.files.observed import COLLECT_AGAIN
+from outlast._internal.translate.assessed_cluster import AssessedCluster
 
 _HOSTS: Final = "hosts"
 _CHANGES_BY_ITSELF: Final = re.compile(

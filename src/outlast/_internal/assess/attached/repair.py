@@ -5,15 +5,15 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 
-from outlast.config import ClusterSpec
-from outlast.plugins._deployment.model.repmgr import RepmgrNode
-from outlast.plugins._deployment.services import HostService, running
-from outlast.plugins._stack.reader import stack_of
-from outlast.plugins._stack.section import SYSTEM
-from outlast.plugins._stack.steps.programs import repmgr_command
-from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.plugins.attached.spec import AttachedSpec
-from outlast.systems.base import ClusterView, NodeView, Role
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.deployment.model.repmgr import RepmgrNode
+from outlast._internal.deployment.services import HostService, running
+from outlast._internal.lab.interfaces.base import ClusterView, NodeView, Role
+from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.section import SYSTEM
+from outlast._internal.places.as_written.steps.programs import repmgr_command
+from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.places.attached.spec import AttachedSpec
 
 
 def repmgr_services(spec: ClusterSpec, names: Mapping[str, str]) -> dict[str, HostService]:

@@ -12,31 +12,31 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.clusters.lookup import lab_folder
-from outlast.config import ClusterSpec
-from outlast.errors import ClusterError, ConfigError
-from outlast.files import write_atomic
-from outlast.history._lab_differences import LabDifference
-from outlast.history._review import ReviewItem
-from outlast.plugins._stack.client_path import entry_addresses
-from outlast.plugins._stack.entry import listeners_of
-from outlast.plugins._stack.reader import describe, stack_of
-from outlast.plugins._stack.review import review_files
-from outlast.plugins._stack.section import SYSTEM, facts_of
-from outlast.plugins.attached._containers import RECORD
-from outlast.plugins.attached._containers.machines import ClusterContainer
-from outlast.plugins.attached.attachment import attach
-from outlast.plugins.attached.spec import AttachedHost, AttachedNode, AttachedSpec, as_name
-from outlast.plugins.compose._scratch.certificates import root_certificates
-from outlast.plugins.compose._scratch.isolation_keys import ComposeModel
-from outlast.plugins.compose._scratch.joining import JoinedCluster, Login, NotJoinedError, log_in
-from outlast.plugins.compose._scratch.plain_project import publishes_database_port
-from outlast.plugins.compose._scratch.project import ScratchProject
-from outlast.plugins.compose._scratch.running_files import COMMAND_LINE, UNITS
-from outlast.plugins.compose._scratch.survey import SurveyedContainer
-from outlast.systems import credentials
-from outlast.systems.registry import system
-from outlast.systems.wait import wait_for
+from outlast._internal.assess.compose.certificates import root_certificates
+from outlast._internal.assess.compose.isolation_keys import ComposeModel
+from outlast._internal.assess.compose.joining import JoinedCluster, Login, NotJoinedError, log_in
+from outlast._internal.assess.compose.plain_project import publishes_database_port
+from outlast._internal.assess.compose.project import ScratchProject
+from outlast._internal.assess.compose.running_files import COMMAND_LINE, UNITS
+from outlast._internal.assess.compose.survey import SurveyedContainer
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.lab.clusters.lookup import lab_folder
+from outlast._internal.lab.interfaces import credentials
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.as_written.production.client_path import entry_addresses
+from outlast._internal.places.as_written.production.entry import listeners_of
+from outlast._internal.places.as_written.reading.reader import describe, stack_of
+from outlast._internal.places.as_written.section import SYSTEM, facts_of
+from outlast._internal.places.attached.attachment import attach
+from outlast._internal.places.attached.containers import RECORD
+from outlast._internal.places.attached.containers.machines import ClusterContainer
+from outlast._internal.places.attached.spec import AttachedHost, AttachedNode, AttachedSpec, as_name
+from outlast._internal.results.history.review import ReviewItem
+from outlast._internal.review.files import review_files
 
 _ENTRY_TIMEOUT_S: Final = 90.0
 _VERIFYING_MODES: Final = ("verify-ca", "verify-full")

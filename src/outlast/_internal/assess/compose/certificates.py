@@ -7,8 +7,8 @@ import re
 from pathlib import Path
 from typing import Final
 
-from outlast.files import write_atomic
-from outlast.plugins.compose._scratch.joining import JoinedCluster, log_in
+from outlast._internal.assess.compose.joining import JoinedCluster, log_in
+from outlast._internal.base.files import write_atomic
 
 _CERTIFICATE: Final = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----")
 """Matches a certificate, but not the private key that the same file may hold."""

@@ -8,20 +8,20 @@ from glob import escape
 from pathlib import Path
 from typing import Final
 
-from outlast.clusters import lookup
-from outlast.config import ClusterSpec
-from outlast.errors import ClusterError, UnavailableError
-from outlast.experiments.assess._place import PlaceUnusableError
-from outlast.hosts.docker._project_control import ProjectControl
-from outlast.plugins._stack.steps.patroni import changed_keys, edit_config_options
-from outlast.plugins.attached._assess.health import healthy_primary
-from outlast.plugins.attached._containers.cluster import ScratchCluster
-from outlast.plugins.compose._scratch.attaching import attach_copy
-from outlast.plugins.compose._scratch.fix import ProjectFix
-from outlast.plugins.compose._scratch.joining import JoinedCluster, NotJoinedError, wait_until_joined
-from outlast.plugins.compose._scratch.project import ScratchProject
-from outlast.plugins.compose._scratch.running_files import write_versions
-from outlast.systems.wait import wait_for
+from outlast._internal.assess.attached.health import healthy_primary
+from outlast._internal.assess.compose.attaching import attach_copy
+from outlast._internal.assess.compose.fix import ProjectFix
+from outlast._internal.assess.compose.joining import JoinedCluster, NotJoinedError, wait_until_joined
+from outlast._internal.assess.compose.project import ScratchProject
+from outlast._internal.assess.compose.running_files import write_versions
+from outlast._internal.assess.place import PlaceUnusableError
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.docker.project_control import ProjectControl
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.as_written.steps.patroni import changed_keys, edit_config_options
+from outlast._internal.places.attached.containers.cluster import ScratchCluster
 
 _RECOVERY_S: Final = 30.0
 """How many seconds to wait for a copy to become healthy after a drill. After that, a new copy is started."""

@@ -8,28 +8,28 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from outlast.config import ClusterSpec
-from outlast.config.importers.base import Source
-from outlast.errors import UnavailableError
-from outlast.history.assessment import ConfigChange
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins._deployment.formats.yaml import read_yaml
-from outlast.plugins._deployment.formats.yaml_editing import with_values
-from outlast.plugins._deployment.hosts import LIVE_SETTINGS, VERSIONS_FILE
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._stack.patches import patched, relative_name
-from outlast.plugins._stack.reader import stack_of
-from outlast.plugins._stack.section import facts_of
-from outlast.plugins._stack.steps.patroni import changed_keys, edit_config_options
-from outlast.plugins._stack.unit_fixes import RESTART_POLICY
-from outlast.plugins.attached._containers.programs import patronictl_command
-from outlast.plugins.compose._scratch.rollout import Rollout
-from outlast.plugins.compose._scratch.running_files import UNITS
-from outlast.plugins.compose._scratch.survey import SurveyedContainer
-from outlast.plugins.compose._scratch.tracing import LineEdits, ProjectSources
-from outlast.plugins.compose.importer.long_form import as_mapping
-from outlast.plugins.postgres.editing._parameters import NEED_RESTART
-from outlast.plugins.postgres.editing.diff import unified_diff
+from outlast._internal.assess.compose.rollout import Rollout
+from outlast._internal.assess.compose.running_files import UNITS
+from outlast._internal.assess.compose.survey import SurveyedContainer
+from outlast._internal.assess.compose.tracing import LineEdits, ProjectSources
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.deployment.compose.long_form import as_mapping
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.formats.yaml import read_yaml
+from outlast._internal.deployment.formats.yaml_editing import with_values
+from outlast._internal.deployment.hosts import LIVE_SETTINGS, VERSIONS_FILE
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.stack.patches import patched, relative_name
+from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.remedies.unit_fixes import RESTART_POLICY
+from outlast._internal.places.as_written.section import facts_of
+from outlast._internal.places.as_written.steps.patroni import changed_keys, edit_config_options
+from outlast._internal.places.attached.containers.programs import patronictl_command
+from outlast._internal.postgres.editing.diff import unified_diff
+from outlast._internal.postgres.editing.parameters import NEED_RESTART
+from outlast._internal.results.history.assessment import ConfigChange
 
 _REDEPLOY: Final = (
     "(untested) Check that the data is on volumes. "

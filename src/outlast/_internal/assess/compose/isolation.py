@@ -8,11 +8,11 @@ from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
-from outlast.hosts.docker._scratch import bridge_prefix
-from outlast.hosts.docker.compose import PROJECT
-from outlast.plugins.compose._scratch.isolation_keys import ComposeModel, refused_keys
-from outlast.plugins.compose._scratch.namespaces import shared_namespaces
-from outlast.plugins.compose._scratch.project_files import CopiedPaths, uncopyable_reason
+from outlast._internal.assess.compose.isolation_keys import ComposeModel, refused_keys
+from outlast._internal.assess.compose.namespaces import shared_namespaces
+from outlast._internal.assess.compose.project_files import CopiedPaths, uncopyable_reason
+from outlast._internal.lab.hosts.docker.compose import PROJECT
+from outlast._internal.lab.hosts.docker.scratch import bridge_prefix
 
 _HARMLESS_DEVICES: Final = ("/dev/null", "/dev/zero", "/dev/random", "/dev/urandom")
 _BRIDGE_OPTIONS: Final = ("com.docker.network.driver.mtu", "com.docker.network.bridge.enable_icc")

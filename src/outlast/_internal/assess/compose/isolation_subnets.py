@@ -12,8 +12,8 @@ from operator import methodcaller
 from pathlib import Path
 from typing import Final
 
-from outlast.hosts.docker.daemon import ask_now
-from outlast.plugins.compose._scratch.isolation_keys import ComposeModel
+from outlast._internal.assess.compose.isolation_keys import ComposeModel
+from outlast._internal.lab.hosts.docker.daemon import ask_now
 
 Subnet = IPv4Network | IPv6Network
 

@@ -19,20 +19,20 @@ from typing import Any, Final
 import psycopg
 from psycopg.conninfo import make_conninfo
 
-from outlast._secrets import redacted_log
-from outlast.clock import now_ns
-from outlast.errors import ClusterError, HostError, UnavailableError
-from outlast.hosts.docker._project_control import ProjectControl
-from outlast.plugins._deployment.services import with_units
-from outlast.plugins._stack.directory import read_directory
-from outlast.plugins._stack.entry import pooler_passwords
-from outlast.plugins._stack.facts import logins
-from outlast.plugins.compose._scratch.running_files import list_hosts, write_hosts, write_live_settings
-from outlast.plugins.compose._scratch.survey import SurveyedContainer, survey
-from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers.remote_probe import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, one_line
-from outlast.plugins.postgres.servers.views import IS_STANDBY, SYSTEM_ID, fetch_within
-from outlast.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.assess.compose.running_files import list_hosts, write_hosts, write_live_settings
+from outlast._internal.assess.compose.survey import SurveyedContainer, survey
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ClusterError, HostError, UnavailableError
+from outlast._internal.base.secrets import redacted_log
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.deployment.services import with_units
+from outlast._internal.deployment.stack.directory import read_directory
+from outlast._internal.deployment.stack.facts import logins
+from outlast._internal.lab.hosts.docker.project_control import ProjectControl
+from outlast._internal.places.as_written.production.entry import pooler_passwords
+from outlast._internal.postgres.servers.any_encoding import open_connection
+from outlast._internal.postgres.servers.remote_probe import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, one_line
+from outlast._internal.postgres.servers.views import IS_STANDBY, SYSTEM_ID, fetch_within
 
 _JOIN_TIMEOUT_S: Final = 300.0
 _SETTLED_S: Final = 8.0

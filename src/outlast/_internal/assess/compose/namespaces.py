@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from outlast.plugins.compose._scratch.isolation_keys import ComposeModel
+from outlast._internal.assess.compose.isolation_keys import ComposeModel
 
 
 def shared_namespaces(model: ComposeModel) -> Iterator[tuple[str, str, str]]:

@@ -8,29 +8,29 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from outlast.config import ClusterSpec
-from outlast.errors import ClusterError, ConfigError, HostError, UnavailableError
-from outlast.experiments.assess._patch_writer import CORRECTIONS
-from outlast.experiments.assess._place import ExcludedFailure, PlacedRun, PlaceUnusableError
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.history._review import ReviewItem
-from outlast.history.assessment import Assessment, ConfigChange, TriedRemedy
-from outlast.plugins._stack.fixes import with_fix
-from outlast.plugins._stack.patches import relative_name
-from outlast.plugins._stack.section import facts_of
-from outlast.plugins.attached._assess.place import AttachedPlace, PlaceRequest
-from outlast.plugins.attached._containers.faults import CONTAINER_FAULTS
-from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.plugins.compose._scratch.attaching import deployed_spec, is_on_generated_line
-from outlast.plugins.compose._scratch.copies import ProjectCopy
-from outlast.plugins.compose._scratch.fix import ProjectFix, project_fix
-from outlast.plugins.compose._scratch.joining import JoinedCluster
-from outlast.plugins.compose._scratch.project import ScratchProject
-from outlast.plugins.compose._scratch.review import in_project
-from outlast.plugins.compose._scratch.rollout import Rollout, container_labels, plan_rollout
-from outlast.plugins.compose._scratch.tracing import ProjectSources
-from outlast.plugins.postgres.importers._assessed_cluster import AssessedCluster
-from outlast.systems.assessment import FailureMode
+from outlast._internal.assess.attached.place import AttachedPlace, PlaceRequest
+from outlast._internal.assess.compose.attaching import deployed_spec, is_on_generated_line
+from outlast._internal.assess.compose.copies import ProjectCopy
+from outlast._internal.assess.compose.fix import ProjectFix, project_fix
+from outlast._internal.assess.compose.joining import JoinedCluster
+from outlast._internal.assess.compose.project import ScratchProject
+from outlast._internal.assess.compose.review import in_project
+from outlast._internal.assess.compose.rollout import Rollout, container_labels, plan_rollout
+from outlast._internal.assess.compose.tracing import ProjectSources
+from outlast._internal.assess.patch_writer import CORRECTIONS
+from outlast._internal.assess.place import ExcludedFailure, PlacedRun, PlaceUnusableError
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import ClusterError, ConfigError, HostError, UnavailableError
+from outlast._internal.deployment.stack.patches import relative_name
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.places.as_written.remedies.fixes import with_fix
+from outlast._internal.places.as_written.section import facts_of
+from outlast._internal.places.attached.containers.faults import CONTAINER_FAULTS
+from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.results.history.assessment import Assessment, ConfigChange, TriedRemedy
+from outlast._internal.results.history.review import ReviewItem
+from outlast._internal.translate.assessed_cluster import AssessedCluster
 
 _ENTRY: Final = "stack.entry="
 _RECOVERY_S: Final = 90.0

@@ -9,12 +9,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.history._lab_differences import LabDifference
-from outlast.plugins._stack.patches import relative_name
-from outlast.plugins.compose._invocation import ComposeInvocation
-from outlast.plugins.compose._scratch.isolation_keys import ComposeModel
-from outlast.plugins.compose._scratch.project_commands import NoProjectError, profiles_of, resolve
+from outlast._internal.assess.compose.isolation_keys import ComposeModel
+from outlast._internal.assess.compose.project_commands import NoProjectError, profiles_of, resolve
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.deployment.compose.invocation import ComposeInvocation
+from outlast._internal.deployment.stack.patches import relative_name
 
 _KEYS_MAX: Final = 6
 _DATABASE_PORTS: Final = frozenset({"5432", "6432"})

@@ -14,28 +14,28 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Final
 
-from outlast.clusters.lookup import lab_folder
-from outlast.clusters.removal import take_down
-from outlast.errors import ConfigError
-from outlast.history._lab_differences import LabDifference
-from outlast.hosts.attached.lab import AttachedLab
-from outlast.hosts.docker import _scratch
-from outlast.hosts.docker.compose import START_TIMEOUT_S, program
-from outlast.hosts.docker.daemon import MissingError, ask
-from outlast.hosts.docker.image import machine_image
-from outlast.plugins._stack.patches import relative_name
-from outlast.plugins.compose._invocation import ComposeInvocation
-from outlast.plugins.compose._scratch.isolation import IsolatedModel, name_gateways, path_of, text_of
-from outlast.plugins.compose._scratch.isolation_keys import ComposeModel
-from outlast.plugins.compose._scratch.isolation_subnets import place_subnets, subnets_in_use
-from outlast.plugins.compose._scratch.plain_project import (
+from outlast._internal.assess.compose.isolation import IsolatedModel, name_gateways, path_of, text_of
+from outlast._internal.assess.compose.isolation_keys import ComposeModel
+from outlast._internal.assess.compose.isolation_subnets import place_subnets, subnets_in_use
+from outlast._internal.assess.compose.plain_project import (
     difference_from_plain,
     equals_plain,
     inactive_services,
 )
-from outlast.plugins.compose._scratch.project_commands import require_docker, resolve, run_compose
-from outlast.plugins.compose._scratch.project_files import CopiedPaths, below, small_texts, write_overlay
-from outlast.plugins.compose._scratch.shell_variables import shell_variables
+from outlast._internal.assess.compose.project_commands import require_docker, resolve, run_compose
+from outlast._internal.assess.compose.project_files import CopiedPaths, below, small_texts, write_overlay
+from outlast._internal.assess.compose.shell_variables import shell_variables
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.deployment.compose.invocation import ComposeInvocation
+from outlast._internal.deployment.stack.patches import relative_name
+from outlast._internal.lab.clusters.lookup import lab_folder
+from outlast._internal.lab.clusters.removal import take_down
+from outlast._internal.lab.hosts.attached.lab import AttachedLab
+from outlast._internal.lab.hosts.docker import scratch
+from outlast._internal.lab.hosts.docker.compose import START_TIMEOUT_S, program
+from outlast._internal.lab.hosts.docker.daemon import MissingError, ask
+from outlast._internal.lab.hosts.docker.image import machine_image
 
 UP_TIMEOUT_S: Final = 600.0
 """The timeout of ``docker compose up``, which waits for the health checks that ``depends_on`` names."""
@@ -116,11 +116,11 @@ class ScratchProject:
             ConfigError: The build or the start failed.
         """
         if not self.folder.exists():
-            _scratch.record(self.folder)
+            scratch.record(self.folder)
             AttachedLab.create(self.folder, ())
-        await _scratch.clear(self.folder)
+        await scratch.clear(self.folder)
         if not self._allow_network:
-            await _scratch.fence(self.folder)
+            await scratch.fence(self.folder)
         edits = {path.resolve(): content for path, content in edited_files.items()}
         resolved = self._resolved_with(edits) if edits else self.resolved
         isolated, copy = self._isolated(resolved)
@@ -129,7 +129,7 @@ class ScratchProject:
             owners = copy.write(edits)
         except OSError as error:
             raise ConfigError(f"cannot be copied: {error.strerror}", file=error.filename) from error
-        await _scratch.set_owners(self.folder, owners)
+        await scratch.set_owners(self.folder, owners)
         await self._pull_missing(isolated.model)
         recipe = (list(_builds(isolated.model)), built_from)
         if recipe[0] and recipe != self._built:
@@ -179,7 +179,7 @@ class ScratchProject:
     def _isolated(
         self, resolved: ComposeModel, refusals: Sequence[str] = ()
     ) -> tuple[IsolatedModel, CopiedPaths]:
-        copy = CopiedPaths(self.folder / _scratch.FILES / "copy")
+        copy = CopiedPaths(self.folder / scratch.FILES / "copy")
         isolated = IsolatedModel(
             resolved, self.name, copy, allow_network=self._allow_network, moved=self._moved
         )
@@ -197,7 +197,7 @@ class ScratchProject:
 
         The edited files are in a temporary directory. The result has the user's original paths.
         """
-        root = self.folder / _scratch.FILES / "edited"
+        root = self.folder / scratch.FILES / "edited"
         root.parent.mkdir(exist_ok=True)
         env_files = [file.resolve() for file in self.invocation.env_files]
         # Links stay unresolved, because Compose takes ".." from a link's own place.

@@ -17,16 +17,16 @@ from operator import methodcaller
 from pathlib import Path
 from typing import Final
 
-from outlast._secrets import cut_at_secret, redacted, redacted_log, secrets_in
-from outlast.errors import ConfigError, HostError, UnavailableError
-from outlast.extras import require
-from outlast.hosts.docker import endpoint
-from outlast.hosts.docker.compose import program
-from outlast.hosts.docker.daemon import TIMEOUT_S, ask_now
-from outlast.plugins.compose._invocation import ComposeInvocation
-from outlast.plugins.compose._scratch.isolation_keys import ComposeModel
-from outlast.plugins.compose._scratch.round_trip import parse_model, serialize_model
-from outlast.timeout_scaling import scaled
+from outlast._internal.assess.compose.isolation_keys import ComposeModel
+from outlast._internal.assess.compose.round_trip import parse_model, serialize_model
+from outlast._internal.base.errors import ConfigError, HostError, UnavailableError
+from outlast._internal.base.extras import require
+from outlast._internal.base.secrets import cut_at_secret, redacted, redacted_log, secrets_in
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.deployment.compose.invocation import ComposeInvocation
+from outlast._internal.lab.hosts.docker import endpoint
+from outlast._internal.lab.hosts.docker.compose import program
+from outlast._internal.lab.hosts.docker.daemon import TIMEOUT_S, ask_now
 
 _QUOTED_LINES: Final = 12
 _WITH_LIFELINE: Final = '(cat "/dev/fd/$0"; kill -KILL 0) >/dev/null 2>&1 & exec "$@"'

@@ -15,8 +15,8 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.hosts.state import state_folder
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.lab.hosts.state import state_folder
 
 COPY_MAX_BYTES: Final = 1 << 30
 COPY_MAX_FILES: Final = 50_000

@@ -7,11 +7,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from outlast.history._review import ReviewItem
-from outlast.plugins._deployment.hosts import LIVE_SETTINGS, VERSIONS_FILE
-from outlast.plugins._stack.patches import relative_name
-from outlast.plugins.compose._scratch.running_files import UNITS, VARIABLES
-from outlast.plugins.compose._scratch.tracing import ProjectSources
+from outlast._internal.assess.compose.running_files import UNITS, VARIABLES
+from outlast._internal.assess.compose.tracing import ProjectSources
+from outlast._internal.deployment.hosts import LIVE_SETTINGS, VERSIONS_FILE
+from outlast._internal.deployment.stack.patches import relative_name
+from outlast._internal.results.history.review import ReviewItem
 
 _STAND_INS: Final = {
     UNITS: "command",

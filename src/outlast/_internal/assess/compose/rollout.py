@@ -13,15 +13,15 @@ from operator import methodcaller
 from pathlib import Path
 from typing import Final
 
-from outlast._secrets import redacted_command
-from outlast.history._lab_differences import LabDifference
-from outlast.hosts.docker.compose import PROJECT
-from outlast.hosts.docker.daemon import ask_now
-from outlast.plugins._stack.patches import relative_name
-from outlast.plugins.compose._invocation import ComposeInvocation
-from outlast.plugins.compose._scratch.isolation import container_count
-from outlast.plugins.compose._scratch.namespaces import shared_namespaces
-from outlast.plugins.compose._scratch.project import ScratchProject
+from outlast._internal.assess.compose.isolation import container_count
+from outlast._internal.assess.compose.namespaces import shared_namespaces
+from outlast._internal.assess.compose.project import ScratchProject
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.base.secrets import redacted_command
+from outlast._internal.deployment.compose.invocation import ComposeInvocation
+from outlast._internal.deployment.stack.patches import relative_name
+from outlast._internal.lab.hosts.docker.compose import PROJECT
+from outlast._internal.lab.hosts.docker.daemon import ask_now
 
 Labels = Mapping[str, str]
 

@@ -9,7 +9,7 @@ import json
 import re
 from typing import Any, Final
 
-from outlast.plugins.compose._scratch.isolation_keys import ComposeModel
+from outlast._internal.assess.compose.isolation_keys import ComposeModel
 
 _SPECIAL_IN_YAML: Final = re.compile(r"[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
 

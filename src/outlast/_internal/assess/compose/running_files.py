@@ -19,15 +19,15 @@ from typing import Final
 
 import yaml  # type: ignore[import-untyped]  # comes with Patroni
 
-from outlast._private_files import write_private
-from outlast.hosts.docker._project_control import ContainerProcess, ProjectControl
-from outlast.plugins._deployment.hosts import COLLECTED_PRESET, LIVE_SETTINGS, VERSIONS_FILE
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.remote import encoded
-from outlast.plugins._deployment.services import with_units
-from outlast.plugins._stack.directory import read_directory
-from outlast.plugins._stack.unit_fixes import COMPOSE_SERVICE
-from outlast.plugins.compose._scratch.survey import SurveyedContainer
+from outlast._internal.assess.compose.survey import SurveyedContainer
+from outlast._internal.base.private_files import write_private
+from outlast._internal.deployment.hosts import COLLECTED_PRESET, LIVE_SETTINGS, VERSIONS_FILE
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.remote import encoded
+from outlast._internal.deployment.services import with_units
+from outlast._internal.deployment.stack.directory import read_directory
+from outlast._internal.lab.hosts.docker.project_control import ContainerProcess, ProjectControl
+from outlast._internal.places.as_written.remedies.unit_fixes import COMPOSE_SERVICE
 
 UNITS: Final = "/etc/systemd/system"
 VARIABLES: Final = "/etc/environment.d"

@@ -9,10 +9,10 @@ import os
 from collections.abc import Collection
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.plugins.compose._invocation import ComposeInvocation
-from outlast.plugins.compose._scratch.isolation_keys import ComposeModel
-from outlast.plugins.compose._scratch.project_commands import resolve
+from outlast._internal.assess.compose.isolation_keys import ComposeModel
+from outlast._internal.assess.compose.project_commands import resolve
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.compose.invocation import ComposeInvocation
 
 _IN_EVERY_SHELL: Final = frozenset({"HOME", "PATH", "PWD", "USER"})
 _FOR_COMPOSE_ITSELF: Final = frozenset(

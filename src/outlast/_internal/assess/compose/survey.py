@@ -13,11 +13,11 @@ from operator import methodcaller
 from pathlib import PurePosixPath
 from typing import Any, Final
 
-from outlast.hosts.docker._project_control import ContainerProcess, ProjectControl
-from outlast.hosts.docker.compose import PROJECT
-from outlast.hosts.docker.daemon import ask
-from outlast.plugins.attached._containers.programs import PROGRAMS, main_processes
-from outlast.plugins.attached.spec import as_name
+from outlast._internal.lab.hosts.docker.compose import PROJECT
+from outlast._internal.lab.hosts.docker.daemon import ask
+from outlast._internal.lab.hosts.docker.project_control import ContainerProcess, ProjectControl
+from outlast._internal.places.attached.containers.programs import PROGRAMS, main_processes
+from outlast._internal.places.attached.spec import as_name
 
 _MANAGERS: Final = ("patroni", "repmgrd")
 _CRASHES_MIN: Final = 3

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from outlast.config.formats.base import Path
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.manifests import ManifestResource
-from outlast.plugins.kubernetes._assess.manifest import UserManifest
-from outlast.plugins.kubernetes._assess.resource_copy import ResourceCopy
+from outlast._internal.assess.kubernetes.manifest import UserManifest
+from outlast._internal.assess.kubernetes.resource_copy import ResourceCopy
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.manifests import ManifestResource
 
 
 def copy_catalogs(

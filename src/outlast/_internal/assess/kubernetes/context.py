@@ -10,13 +10,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.errors import ConfigError, UnavailableError
-from outlast.plugins._deployment.formats.manifests import ManifestResource
-from outlast.plugins.kubernetes._assess.operator_config import OperatorConfig, read_operator_config
-from outlast.plugins.kubernetes._assess.volumes import provisioning_classes
-from outlast.plugins.kubernetes._faults.node_cut import is_control_plane
-from outlast.plugins.kubernetes._operator import CLUSTERS, find_operator
-from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast._internal.assess.kubernetes.operator_config import OperatorConfig, read_operator_config
+from outlast._internal.assess.kubernetes.volumes import provisioning_classes
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.deployment.formats.manifests import ManifestResource
+from outlast._internal.places.kubernetes.faults.node_cut import is_control_plane
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.operator import CLUSTERS, find_operator
 
 SCRATCH_LABEL: Final = "outlast-scratch"
 """The label on each namespace that an assessment has created."""

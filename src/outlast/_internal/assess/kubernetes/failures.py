@@ -6,15 +6,15 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.config import ClusterSpec
-from outlast.config.loader import stored_drill
-from outlast.history.assessment import UntestedItem
-from outlast.plugins._deployment.operators.cloudnative import STATUS_TIMEOUT_S
-from outlast.plugins.kubernetes._cloudnative.settings import UPDATE_STRATEGY, ClusterSettings
-from outlast.plugins.kubernetes._faults.rolling_update import SUPERVISED
-from outlast.plugins.kubernetes.operators.cloudnative import NODE_LOSS_S
-from outlast.plugins.postgres._failures.steps import BRIEF_S, RATE_PER_S, START_S, WATCH_S, Step, step
-from outlast.systems.assessment import FailureMode
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.deployment.operators.cloudnative import STATUS_TIMEOUT_S
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.places.kubernetes.cloudnative.settings import UPDATE_STRATEGY, ClusterSettings
+from outlast._internal.places.kubernetes.faults.rolling_update import SUPERVISED
+from outlast._internal.places.kubernetes.operators.cloudnative import NODE_LOSS_S
+from outlast._internal.postgres.failures.steps import BRIEF_S, RATE_PER_S, START_S, WATCH_S, Step, step
+from outlast._internal.results.history.assessment import UntestedItem
 
 BEYOND_NAMESPACE: Final = ("node_drain", "node_partition", "kubelet_partition", "operator_stop")
 """The faults that affect more than the database's namespace. The user must allow each of them by name."""

@@ -11,17 +11,17 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.net.ruleset import ANY_SERVER
-from outlast.plugins.kubernetes._fence import ECHO_PORT, OUTSIDE_LABEL, fence_policy, other_policies
-from outlast.plugins.kubernetes.cut_peers import Server, api_endpoints, is_ipv4
-from outlast.plugins.kubernetes.kubectl import TIMEOUT_S, Kubectl, stop
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.policy_probe import ECHO_SERVER, ENFORCE_S
-from outlast.plugins.kubernetes.relay_manifest import RelayPlan
-from outlast.plugins.kubernetes.relay_pod import RelayPod
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.lab.net.ruleset import ANY_SERVER
+from outlast._internal.places.kubernetes.cut_peers import Server, api_endpoints, is_ipv4
+from outlast._internal.places.kubernetes.fence import ECHO_PORT, OUTSIDE_LABEL, fence_policy, other_policies
+from outlast._internal.places.kubernetes.kubectl import TIMEOUT_S, Kubectl, stop
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.policy_probe import ECHO_SERVER, ENFORCE_S
+from outlast._internal.places.kubernetes.relay_manifest import RelayPlan
+from outlast._internal.places.kubernetes.relay_pod import RelayPod
 
 _AWAIT_STATE: Final = """
 import socket, sys, time

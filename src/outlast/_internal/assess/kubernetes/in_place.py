@@ -9,26 +9,26 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
-from outlast.config import ClusterSpec
-from outlast.config.importers.base import Source
-from outlast.history._review import REVIEW_KEY, ReviewItem
-from outlast.history.assessment import ConfigChange
-from outlast.plugins._stack.review.manifests import review_manifest
-from outlast.plugins.attached._assess.in_place import InPlace
-from outlast.plugins.attached._assess.place import AttachedPlace, PlaceRequest
-from outlast.plugins.attached._assess.reading import RunningDeployment, digest_of, read_deployment
-from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.plugins.kubernetes._assess.context import operator_version
-from outlast.plugins.kubernetes._assess.failures import FailureList
-from outlast.plugins.kubernetes._assess.place import KubernetesPlace, wide_faults
-from outlast.plugins.kubernetes._cloudnative.section import SYSTEM
-from outlast.plugins.kubernetes._cloudnative.settings import ClusterSettings, stated_settings
-from outlast.plugins.kubernetes._faults.pooler_delete import pooler_pods
-from outlast.plugins.kubernetes._operator import CLUSTERS
-from outlast.plugins.kubernetes.cluster import KubernetesCluster
-from outlast.plugins.kubernetes.kubectl import KubectlError
-from outlast.plugins.postgres.importers._assessed_cluster import AssessedCluster
-from outlast.systems.assessment import FailureMode
+from outlast._internal.assess.attached.in_place import InPlace
+from outlast._internal.assess.attached.place import AttachedPlace, PlaceRequest
+from outlast._internal.assess.attached.reading import RunningDeployment, digest_of, read_deployment
+from outlast._internal.assess.kubernetes.context import operator_version
+from outlast._internal.assess.kubernetes.failures import FailureList
+from outlast._internal.assess.kubernetes.place import KubernetesPlace, wide_faults
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.places.kubernetes.cloudnative.section import SYSTEM
+from outlast._internal.places.kubernetes.cloudnative.settings import ClusterSettings, stated_settings
+from outlast._internal.places.kubernetes.cluster import KubernetesCluster
+from outlast._internal.places.kubernetes.faults.pooler_delete import pooler_pods
+from outlast._internal.places.kubernetes.kubectl import KubectlError
+from outlast._internal.places.kubernetes.operator import CLUSTERS
+from outlast._internal.results.history.assessment import ConfigChange
+from outlast._internal.results.history.review import REVIEW_KEY, ReviewItem
+from outlast._internal.review.files.manifests import review_manifest
+from outlast._internal.translate.assessed_cluster import AssessedCluster
 
 _COMPANIONS: Final = ("poolers.postgresql.cnpg.io", "scheduledbackups.postgresql.cnpg.io")
 _NO_REVIEW: Final = "there is no review of this cluster; pass its manifest to outlast assess --review-only"

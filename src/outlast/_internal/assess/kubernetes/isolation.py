@@ -7,12 +7,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from outlast._secrets import redacted_value
-from outlast.config.formats.base import Path
-from outlast.errors import ConfigError
-from outlast.history._lab_differences import LabDifference
-from outlast.plugins.kubernetes._assess.catalogs import copy_catalogs
-from outlast.plugins.kubernetes._assess.known_keys import (
+from outlast._internal.assess.kubernetes.catalogs import copy_catalogs
+from outlast._internal.assess.kubernetes.known_keys import (
     CATALOG_SPEC,
     CLUSTER_SPEC,
     MAY_DELAY,
@@ -23,15 +19,19 @@ from outlast.plugins.kubernetes._assess.known_keys import (
     UNKNOWN,
     keep_known,
 )
-from outlast.plugins.kubernetes._assess.manifest import UserManifest
-from outlast.plugins.kubernetes._assess.not_applied import not_applied
-from outlast.plugins.kubernetes._assess.other_hosts import (
+from outlast._internal.assess.kubernetes.manifest import UserManifest
+from outlast._internal.assess.kubernetes.not_applied import not_applied
+from outlast._internal.assess.kubernetes.other_hosts import (
     parameter_leads_out,
     value_leads_out,
 )
-from outlast.plugins.kubernetes._assess.renaming import STANDBY_LISTS, rename_cluster, unique_name
-from outlast.plugins.kubernetes._assess.resource_copy import ResourceCopy
-from outlast.plugins.kubernetes._assess.sql_scripts import INITDB, isolate_sql
+from outlast._internal.assess.kubernetes.renaming import STANDBY_LISTS, rename_cluster, unique_name
+from outlast._internal.assess.kubernetes.resource_copy import ResourceCopy
+from outlast._internal.assess.kubernetes.sql_scripts import INITDB, isolate_sql
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.base.secrets import redacted_value
 
 _HARMLESS_VARIABLE: Final = re.compile(
     r"TZ|LANG|LC_[A-Z]+|GO(GC|MAXPROCS|MEMLIMIT|DEBUG|TRACEBACK)|MALLOC_[A-Z_]+|LD_LIBRARY_PATH"

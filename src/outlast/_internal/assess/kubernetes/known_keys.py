@@ -9,8 +9,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
-from outlast.config.formats.base import Path
-from outlast.plugins.kubernetes._assess.resource_copy import ResourceCopy
+from outlast._internal.assess.kubernetes.resource_copy import ResourceCopy
+from outlast._internal.base.config.formats.base import Path
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,18 +9,18 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.config.formats.base import Path as KeyPath
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.history.assessment import ConfigChange
-from outlast.plugins._deployment.formats.manifests import (
+from outlast._internal.base.config.formats.base import Path as KeyPath
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.manifests import (
     MANIFEST_BYTES_MAX,
     ManifestResource,
     resources_in,
     with_resource_values,
 )
-from outlast.plugins._stack.patches import relative_name
-from outlast.plugins.postgres.editing.diff import unified_diff
+from outlast._internal.deployment.stack.patches import relative_name
+from outlast._internal.postgres.editing.diff import unified_diff
+from outlast._internal.results.history.assessment import ConfigChange
 
 GROUP: Final = "postgresql.cnpg.io"
 STANDARD_INPUT: Final = "-"

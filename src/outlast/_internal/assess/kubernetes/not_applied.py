@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any, Final
 
-from outlast.history._lab_differences import LabDifference
-from outlast.plugins._deployment.formats.manifests import ManifestResource
-from outlast.plugins.kubernetes._assess.manifest import UserManifest
+from outlast._internal.assess.kubernetes.manifest import UserManifest
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.deployment.formats.manifests import ManifestResource
 
 _POLICY_KINDS: Final = ("NetworkPolicy", "PodDisruptionBudget", "LimitRange", "ResourceQuota")
 """The suffixes of the resource kinds that can block replication, the operator, an eviction or a new pod."""

@@ -8,11 +8,11 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from outlast.errors import UnavailableError
-from outlast.history._lab_differences import LabDifference
-from outlast.plugins.kubernetes._operator import OperatorDeployment, operator_deployments
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.operators.base import dig
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.operator import OperatorDeployment, operator_deployments
+from outlast._internal.places.kubernetes.operators.base import dig
 
 _WATCHED: Final = "WATCH_NAMESPACE"
 _PLUGINS: Final = "INCLUDE_PLUGINS"

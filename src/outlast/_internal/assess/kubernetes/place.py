@@ -7,17 +7,17 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.config import ClusterSpec
-from outlast.errors import ClusterError, UnavailableError
-from outlast.experiments.assess._place import ExcludedFailure, PlacedRun, PlaceUnusableError
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.history.assessment import UntestedItem
-from outlast.plugins.attached._assess.place import AttachedPlace
-from outlast.plugins.kubernetes._assess.failures import BEYOND_NAMESPACE, FailureList
-from outlast.plugins.kubernetes._faults.node_cut import is_control_plane
-from outlast.plugins.kubernetes._operator import operator_pods, wait_for_operator
-from outlast.plugins.kubernetes.cluster import KubernetesCluster, ManagedKubernetesCluster
-from outlast.systems.assessment import FailureMode
+from outlast._internal.assess.attached.place import AttachedPlace
+from outlast._internal.assess.kubernetes.failures import BEYOND_NAMESPACE, FailureList
+from outlast._internal.assess.place import ExcludedFailure, PlacedRun, PlaceUnusableError
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.places.kubernetes.cluster import KubernetesCluster, ManagedKubernetesCluster
+from outlast._internal.places.kubernetes.faults.node_cut import is_control_plane
+from outlast._internal.places.kubernetes.operator import operator_pods, wait_for_operator
+from outlast._internal.results.history.assessment import UntestedItem
 
 NODE_CUTS: Final = ("node_partition", "kubelet_partition")
 _REROUTING_S: Final = 15.0

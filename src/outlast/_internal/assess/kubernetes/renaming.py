@@ -10,8 +10,8 @@ import re
 import secrets
 from typing import Final
 
-from outlast.config.formats.base import Path
-from outlast.plugins.kubernetes._assess.resource_copy import ResourceCopy
+from outlast._internal.assess.kubernetes.resource_copy import ResourceCopy
+from outlast._internal.base.config.formats.base import Path
 
 STANDBY_LISTS: Final = ("standbyNamesPre", "standbyNamesPost")
 _NAMING_LABELS: Final = ("cnpg.io/cluster", "cnpg.io/instanceName", "app.kubernetes.io/instance")

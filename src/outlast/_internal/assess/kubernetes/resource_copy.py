@@ -7,10 +7,10 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
-from outlast.config.formats.base import Path
-from outlast.errors import ConfigError
-from outlast.history._lab_differences import LabDifference
-from outlast.plugins._deployment.formats.manifests import ManifestResource
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.deployment.formats.manifests import ManifestResource
 
 _VARIABLE: Final = re.compile(r"\$\{[A-Za-z_]\w*(?:[:=-][^}]*)?\}|\{\{.*?\}\}")
 """Matches a placeholder that Flux, envsubst or a template engine should have replaced."""

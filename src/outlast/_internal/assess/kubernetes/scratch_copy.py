@@ -11,28 +11,28 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from outlast.clusters import lookup
-from outlast.errors import ConfigError, UnavailableError
-from outlast.plugins.attached.attachment import attach
-from outlast.plugins.attached.platforms import PlatformRequest
-from outlast.plugins.attached.spec import ALL_FAULTS, SafetyLimits
-from outlast.plugins.kubernetes import janitor
-from outlast.plugins.kubernetes._assess.context import SCRATCH_LABEL
-from outlast.plugins.kubernetes._assess.fence_probe import fence_namespace
-from outlast.plugins.kubernetes._assess.isolation import IsolatedResources
-from outlast.plugins.kubernetes._assess.manifest import UserManifest
-from outlast.plugins.kubernetes._assess.renaming import unique_name
-from outlast.plugins.kubernetes._assess.start_up import wait_until_started
-from outlast.plugins.kubernetes._assess.volumes import settle_reclaim_policies
-from outlast.plugins.kubernetes._operator import CLUSTERS
-from outlast.plugins.kubernetes.cluster import KubernetesCluster
-from outlast.plugins.kubernetes.discovery.cluster_file import locate
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.operators.base import dig
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.relay_manifest import PUBLIC_IMAGE, RelayPlan
+from outlast._internal.assess.kubernetes.context import SCRATCH_LABEL
+from outlast._internal.assess.kubernetes.fence_probe import fence_namespace
+from outlast._internal.assess.kubernetes.isolation import IsolatedResources
+from outlast._internal.assess.kubernetes.manifest import UserManifest
+from outlast._internal.assess.kubernetes.renaming import unique_name
+from outlast._internal.assess.kubernetes.start_up import wait_until_started
+from outlast._internal.assess.kubernetes.volumes import settle_reclaim_policies
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.places.attached.attachment import attach
+from outlast._internal.places.attached.platforms import PlatformRequest
+from outlast._internal.places.attached.spec import ALL_FAULTS, SafetyLimits
+from outlast._internal.places.kubernetes import janitor
+from outlast._internal.places.kubernetes.cluster import KubernetesCluster
+from outlast._internal.places.kubernetes.discovery.cluster_file import locate
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.operator import CLUSTERS
+from outlast._internal.places.kubernetes.operators.base import dig
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.relay_manifest import PUBLIC_IMAGE, RelayPlan
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.kubernetes")
 
 _APPLY_TIMEOUT_S: Final = 60.0
 _REMOVAL_TIMEOUT_S: Final = 120.0

@@ -11,31 +11,35 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from outlast.config import ClusterSpec
-from outlast.config.cluster import NODES_MAX
-from outlast.config.document import kind_of
-from outlast.config.formats.base import Path as KeyPath
-from outlast.errors import ConfigError, OutlastError, UnavailableError
-from outlast.experiments.assess._place import ExcludedFailure, PlacedRun, PlaceUnusableError
-from outlast.history._assessment_plan import AssessmentPlan
-from outlast.history._lab_differences import LabDifference, described
-from outlast.history._review import REVIEW_KEY, ReviewItem
-from outlast.history.assessment import ConfigChange
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins._stack.review.manifests import review_manifest
-from outlast.plugins.attached._assess.place import PlaceRequest
-from outlast.plugins.attached.spec import parse_grants
-from outlast.plugins.kubernetes._assess.context import ContextFacts, read_context
-from outlast.plugins.kubernetes._assess.failures import BEYOND_NAMESPACE, FailureList
-from outlast.plugins.kubernetes._assess.isolation import IsolatedResources, isolated
-from outlast.plugins.kubernetes._assess.manifest import STANDARD_INPUT, UserManifest
-from outlast.plugins.kubernetes._assess.place import NODE_CUTS, KubernetesPlace, wide_faults
-from outlast.plugins.kubernetes._assess.scratch_copy import ScratchCopy
-from outlast.plugins.kubernetes._cloudnative.settings import INSTANCES, ClusterSettings, stated_settings
-from outlast.plugins.kubernetes.cluster import KubernetesCluster
-from outlast.plugins.kubernetes.discovery.source import KUBERNETES, parse_source
-from outlast.plugins.postgres.importers._assessed_cluster import AssessedCluster
-from outlast.systems.assessment import FailureMode
+from outlast._internal.assess.attached.place import PlaceRequest
+from outlast._internal.assess.kubernetes.context import ContextFacts, read_context
+from outlast._internal.assess.kubernetes.failures import BEYOND_NAMESPACE, FailureList
+from outlast._internal.assess.kubernetes.isolation import IsolatedResources, isolated
+from outlast._internal.assess.kubernetes.manifest import STANDARD_INPUT, UserManifest
+from outlast._internal.assess.kubernetes.place import NODE_CUTS, KubernetesPlace, wide_faults
+from outlast._internal.assess.kubernetes.scratch_copy import ScratchCopy
+from outlast._internal.assess.place import ExcludedFailure, PlacedRun, PlaceUnusableError
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.config.cluster import NODES_MAX
+from outlast._internal.base.config.document import kind_of
+from outlast._internal.base.config.formats.base import Path as KeyPath
+from outlast._internal.base.errors import ConfigError, OutlastError, UnavailableError
+from outlast._internal.base.lab_differences import LabDifference, described
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.places.attached.spec import parse_grants
+from outlast._internal.places.kubernetes.cloudnative.settings import (
+    INSTANCES,
+    ClusterSettings,
+    stated_settings,
+)
+from outlast._internal.places.kubernetes.cluster import KubernetesCluster
+from outlast._internal.places.kubernetes.discovery.source import KUBERNETES, parse_source
+from outlast._internal.results.history.assessment import ConfigChange
+from outlast._internal.results.history.assessment_plan import AssessmentPlan
+from outlast._internal.results.history.review import REVIEW_KEY, ReviewItem
+from outlast._internal.review.files.manifests import review_manifest
+from outlast._internal.translate.assessed_cluster import AssessedCluster
 
 _RELAY_IMAGE: Final = "kubernetes.relay_image"
 _SECONDS_MAX: Final = 2**31 - 1

@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from outlast.config.formats.base import Path
-from outlast.plugins.kubernetes._assess.known_keys import MAY_REACH_OUT, SCRIPTS, SQL_NOT_RUN
-from outlast.plugins.kubernetes._assess.manifest import UserManifest
-from outlast.plugins.kubernetes._assess.other_hosts import connects, names_host
-from outlast.plugins.kubernetes._assess.resource_copy import ResourceCopy
+from outlast._internal.assess.kubernetes.known_keys import MAY_REACH_OUT, SCRIPTS, SQL_NOT_RUN
+from outlast._internal.assess.kubernetes.manifest import UserManifest
+from outlast._internal.assess.kubernetes.other_hosts import connects, names_host
+from outlast._internal.assess.kubernetes.resource_copy import ResourceCopy
+from outlast._internal.base.config.formats.base import Path
 
 INITDB: Final = ("spec", "bootstrap", "initdb")
 _QUERIES: Final = ("spec", "monitoring", "customQueriesConfigMap")

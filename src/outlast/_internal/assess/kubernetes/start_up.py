@@ -7,13 +7,13 @@ import contextlib
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import UnavailableError
-from outlast.plugins._deployment.log_text import clean, message_of
-from outlast.plugins.kubernetes._operator import CLUSTERS, unhealthy_reason
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError
-from outlast.plugins.kubernetes.operators.base import dig
-from outlast.plugins.kubernetes.pod import Pod
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.deployment.log_text import clean, message_of
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError
+from outlast._internal.places.kubernetes.operator import CLUSTERS, unhealthy_reason
+from outlast._internal.places.kubernetes.operators.base import dig
+from outlast._internal.places.kubernetes.pod import Pod
 
 _TIMEOUT_S: Final = 600.0
 """How long to wait for the Cluster to start. The timeout is long because the nodes may have to pull images."""

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from outlast.history.assessment import Assessment, TestedFailure
-from outlast.report.assessment._columns import add_columns
-from outlast.report.assessment._summary_table import cell_span
-from outlast.report.assessment._with_fix import result_cell
-from outlast.report.assessment.recovery import RecoveryCell
-from outlast.report.lines import Lines
+from outlast._internal.assess.report.columns import add_columns
+from outlast._internal.assess.report.recovery import RecoveryCell
+from outlast._internal.assess.report.summary_table import cell_span
+from outlast._internal.assess.report.with_fix import result_cell
+from outlast._internal.results.history.assessment import Assessment, TestedFailure
+from outlast._internal.results.report.lines import Lines
 
 
 def before_after(assessment: Assessment) -> list[tuple[TestedFailure, RecoveryCell, RecoveryCell]]:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from typing import Final, Literal
 
-from outlast.history.assessment import ConfigChange
+from outlast._internal.results.history.assessment import ConfigChange
 
 DiffLineKind = Literal["file", "hunk", "added", "removed", "context"]
 

@@ -6,7 +6,7 @@ import textwrap
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.report.lines import Lines, Span, wrap
+from outlast._internal.results.report.lines import Lines, Span, wrap
 
 _GAP: Final = 2
 _ROOM_MIN: Final = 16

@@ -9,15 +9,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from outlast.history.assessment import (
+from outlast._internal.assess.report.findings import fails, is_intended_wait
+from outlast._internal.assess.report.wording import listed
+from outlast._internal.results.history.assessment import (
     DOWNTIME_KINDS,
     DOWNTIME_SUFFIX,
     Assessment,
     TestedFailure,
     accepted_names,
 )
-from outlast.report.assessment.findings import fails, is_intended_wait
-from outlast.report.assessment.wording import listed
 
 ACCEPT_WAITS: Final = "To accept the waits, but no data loss or split brain, add"
 _NAMES_CHARS_MAX: Final = 90

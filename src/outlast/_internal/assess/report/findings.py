@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from outlast.history.assessment import AssessedFinding, Assessment, FindingKind, TriedRemedy
-from outlast.report._advice import without_repeats
-from outlast.report.assessment._labels import FINDING_TITLES, is_simulated, proof_text
-from outlast.report.assessment.wording import count, seconds, sentence
+from outlast._internal.assess.report.labels import FINDING_TITLES, is_simulated, proof_text
+from outlast._internal.assess.report.wording import count, seconds, sentence
+from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind, TriedRemedy
+from outlast._internal.results.report.advice import without_repeats
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from rich.console import Console
 
-from outlast.history.assessment import Assessment
-from outlast.report._review import counted
-from outlast.report._versions import unobserved_line, versions_line
-from outlast.report.assessment._labels import verdict_label
-from outlast.report.assessment.findings import by_severity, fails
-from outlast.report.assessment.summary import answer, early_end
-from outlast.report.assessment.wording import sentence
-from outlast.report.lines import VERDICT_STYLES, WIDTH_MAX, Lines, Span
+from outlast._internal.assess.report.findings import by_severity, fails
+from outlast._internal.assess.report.labels import verdict_label
+from outlast._internal.assess.report.summary import answer, early_end
+from outlast._internal.assess.report.wording import sentence
+from outlast._internal.results.history.assessment import Assessment
+from outlast._internal.results.report.lines import VERDICT_STYLES, WIDTH_MAX, Lines, Span
+from outlast._internal.results.report.review import counted
+from outlast._internal.results.report.versions import unobserved_line, versions_line
 
 
 def add_headline(out: Lines, assessment: Assessment) -> None:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from outlast.history.assessment import Assessment
-from outlast.history.documents import JSON, document_of
-from outlast.report.assessment.findings import by_severity
-from outlast.report.assessment.summary import answer
+from outlast._internal.assess.report.findings import by_severity
+from outlast._internal.assess.report.summary import answer
+from outlast._internal.base.documents import JSON, document_of
+from outlast._internal.results.history.assessment import Assessment
 
 
 def document(assessment: Assessment) -> dict[str, JSON]:

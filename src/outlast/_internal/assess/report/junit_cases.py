@@ -9,19 +9,19 @@ from __future__ import annotations
 from collections.abc import Iterator
 from xml.etree.ElementTree import Element
 
-from outlast.checkers.base import Verdict
-from outlast.history._lab_differences import described
-from outlast.history.assessment import Assessment
-from outlast.report._advice import pasteable
-from outlast.report._lab_differences import junit_properties
-from outlast.report._review import merged
-from outlast.report.assessment._exceptions import acceptance_notes
-from outlast.report.assessment._labels import is_simulated, proof_text
-from outlast.report.assessment.findings import FindingEntry, finding_entries, rerun_result
-from outlast.report.assessment.recovery import recovery_rows
-from outlast.report.assessment.summary import answer, early_end, started_at
-from outlast.report.assessment.wording import assignments
-from outlast.report.junit import case_element, junit_xml, mark_skipped, suite_element
+from outlast._internal.assess.report.exceptions import acceptance_notes
+from outlast._internal.assess.report.findings import FindingEntry, finding_entries, rerun_result
+from outlast._internal.assess.report.labels import is_simulated, proof_text
+from outlast._internal.assess.report.recovery import recovery_rows
+from outlast._internal.assess.report.summary import answer, early_end, started_at
+from outlast._internal.assess.report.wording import assignments
+from outlast._internal.base.lab_differences import described
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.assessment import Assessment
+from outlast._internal.results.report.advice import pasteable
+from outlast._internal.results.report.junit import case_element, junit_xml, mark_skipped, suite_element
+from outlast._internal.results.report.lab_differences import junit_properties
+from outlast._internal.results.report.review import merged
 
 
 def junit(assessment: Assessment) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.history.assessment import AssessedFinding, Assessment, FindingKind, TriedRemedy
+from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind, TriedRemedy
 
 FINDING_TITLES: Final = {
     FindingKind.LOST_WRITES: "Data loss",

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-from outlast.history.assessment import Assessment
-from outlast.report._advice import advice_parts
-from outlast.report._review import merged
-from outlast.report.assessment import _with_fix, recovery, summary, wording
-from outlast.report.assessment._before_after import before_after
-from outlast.report.assessment._exceptions import acceptance_notes, listed_failures
-from outlast.report.assessment._labels import verdict_label
-from outlast.report.assessment.changes import diff_lines, same_edits, steps_of
-from outlast.report.assessment.findings import finding_entries, rerun_result
-from outlast.report.assessment.timeline import draw_timeline
+from outlast._internal.assess.report import recovery, summary, with_fix, wording
+from outlast._internal.assess.report.before_after import before_after
+from outlast._internal.assess.report.changes import diff_lines, same_edits, steps_of
+from outlast._internal.assess.report.exceptions import acceptance_notes, listed_failures
+from outlast._internal.assess.report.findings import finding_entries, rerun_result
+from outlast._internal.assess.report.labels import verdict_label
+from outlast._internal.assess.report.timeline import draw_timeline
+from outlast._internal.results.history.assessment import Assessment
+from outlast._internal.results.report.advice import advice_parts
+from outlast._internal.results.report.review import merged
 
 
 def html(assessment: Assessment) -> str:
     """Render an assessment as HTML."""
     # Imported here, because the other report formats do not need Jinja and Arrow.
-    from outlast.report.html.page import render
+    from outlast._internal.results.report.html.page import render
 
     outages_s = [failure.outage_s or 0 for failure in listed_failures(assessment)]
     return render(
@@ -39,7 +39,7 @@ def html(assessment: Assessment) -> str:
         untested=summary.untested_by_reason(assessment),
         simulation_note=summary.simulation_note(assessment),
         review=merged(assessment.review),
-        with_fix=_with_fix,
+        with_fix=with_fix,
         wording=wording,
         diff_lines=diff_lines,
         same_edits=same_edits,

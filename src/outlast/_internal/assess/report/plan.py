@@ -6,12 +6,12 @@ from collections.abc import Sequence
 
 from rich.console import Console
 
-from outlast.history._assessment_plan import AssessmentPlan, PlannedFailure
-from outlast.history.assessment import UntestedItem
-from outlast.report.assessment._columns import add_columns
-from outlast.report.assessment._with_fix import AFTER_HEALING
-from outlast.report.assessment.wording import count, elapsed, sentence
-from outlast.report.lines import WIDTH_MAX, Lines, Span
+from outlast._internal.assess.report.columns import add_columns
+from outlast._internal.assess.report.with_fix import AFTER_HEALING
+from outlast._internal.assess.report.wording import count, elapsed, sentence
+from outlast._internal.results.history.assessment import UntestedItem
+from outlast._internal.results.history.assessment_plan import AssessmentPlan, PlannedFailure
+from outlast._internal.results.report.lines import WIDTH_MAX, Lines, Span
 
 
 def print_plan(console: Console, plan: AssessmentPlan) -> None:

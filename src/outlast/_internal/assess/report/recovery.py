@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from outlast.history.assessment import Assessment, RecoveryObjectives, TestedFailure
-from outlast.report.assessment._exceptions import is_downtime_excused, listed_failures
-from outlast.report.assessment.findings import by_severity, fails
-from outlast.report.assessment.wording import count, seconds
+from outlast._internal.assess.report.exceptions import is_downtime_excused, listed_failures
+from outlast._internal.assess.report.findings import by_severity, fails
+from outlast._internal.assess.report.wording import count, seconds
+from outlast._internal.results.history.assessment import Assessment, RecoveryObjectives, TestedFailure
 
 
 @dataclass(frozen=True, slots=True)

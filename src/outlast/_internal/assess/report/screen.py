@@ -8,23 +8,28 @@ from typing import Final
 
 from rich.console import Console
 
-from outlast.history._lab_differences import FAILING_ARCHIVER, described
-from outlast.history.assessment import Assessment
-from outlast.report._review import first_place, merged
-from outlast.report.assessment._exceptions import (
+from outlast._internal.assess.report.exceptions import (
     ACCEPT_WAITS,
     intended_waits,
     notes_besides_waits,
     remaining_risks,
 )
-from outlast.report.assessment._headline import add_headline
-from outlast.report.assessment._labels import is_simulated, proof_text
-from outlast.report.assessment._summary_table import add_summary_table
-from outlast.report.assessment._with_fix import change_text
-from outlast.report.assessment.findings import FindingEntry, finding_entries, is_intended_wait, rerun_result
-from outlast.report.assessment.summary import untested_by_reason, unverified_advice
-from outlast.report.assessment.wording import count, listed, sentence
-from outlast.report.lines import WIDTH_MAX, Lines, Span, wrap
+from outlast._internal.assess.report.findings import (
+    FindingEntry,
+    finding_entries,
+    is_intended_wait,
+    rerun_result,
+)
+from outlast._internal.assess.report.headline import add_headline
+from outlast._internal.assess.report.labels import is_simulated, proof_text
+from outlast._internal.assess.report.summary import untested_by_reason, unverified_advice
+from outlast._internal.assess.report.summary_table import add_summary_table
+from outlast._internal.assess.report.with_fix import change_text
+from outlast._internal.assess.report.wording import count, listed, sentence
+from outlast._internal.base.lab_differences import FAILING_ARCHIVER, described
+from outlast._internal.results.history.assessment import Assessment
+from outlast._internal.results.report.lines import WIDTH_MAX, Lines, Span, wrap
+from outlast._internal.results.report.review import first_place, merged
 
 LABEL_WIDTH: Final = 11
 HEIGHT_MAX: Final = 45

@@ -6,18 +6,18 @@ from collections.abc import Iterable, Iterator
 from datetime import datetime
 from typing import Final
 
-from outlast.history._lab_differences import ACCEPT_OPTION, SIMULATED_OPERATOR, decisive_summary
-from outlast.history.assessment import AssessedFinding, Assessment, FindingKind
-from outlast.report._review import counted
-from outlast.report.assessment._exceptions import (
+from outlast._internal.assess.report.exceptions import (
     accepted_failures,
     listed_failures,
     longest_judged_s,
     remaining_risks,
 )
-from outlast.report.assessment._labels import is_simulated, tested_failures_passed
-from outlast.report.assessment.findings import by_severity, fails, is_intended_wait
-from outlast.report.assessment.wording import count, elapsed, listed, seconds
+from outlast._internal.assess.report.findings import by_severity, fails, is_intended_wait
+from outlast._internal.assess.report.labels import is_simulated, tested_failures_passed
+from outlast._internal.assess.report.wording import count, elapsed, listed, seconds
+from outlast._internal.base.lab_differences import ACCEPT_OPTION, SIMULATED_OPERATOR, decisive_summary
+from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind
+from outlast._internal.results.report.review import counted
 
 _WHAT_HAPPENED: Final = {
     FindingKind.LOST_WRITES: "lost committed writes",

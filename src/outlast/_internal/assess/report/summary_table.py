@@ -5,10 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.history.assessment import Assessment, FindingKind, TestedFailure
-from outlast.report.assessment._columns import add_columns
-from outlast.report.assessment._exceptions import is_downtime_excused, longest_judged_s, remaining_risks
-from outlast.report.assessment._with_fix import (
+from outlast._internal.assess.report.columns import add_columns
+from outlast._internal.assess.report.exceptions import is_downtime_excused, longest_judged_s, remaining_risks
+from outlast._internal.assess.report.recovery import (
+    RecoveryCell,
+    RecoveryRow,
+    recovery_rows,
+    rpo_objective,
+    rto_objective,
+)
+from outlast._internal.assess.report.with_fix import (
     AFTER_HEALING,
     cell_with_fix,
     counts_from_healing,
@@ -16,15 +22,9 @@ from outlast.report.assessment._with_fix import (
     only_with_fix,
     other_problem,
 )
-from outlast.report.assessment.recovery import (
-    RecoveryCell,
-    RecoveryRow,
-    recovery_rows,
-    rpo_objective,
-    rto_objective,
-)
-from outlast.report.assessment.wording import seconds
-from outlast.report.lines import Lines, Span
+from outlast._internal.assess.report.wording import seconds
+from outlast._internal.results.history.assessment import Assessment, FindingKind, TestedFailure
+from outlast._internal.results.report.lines import Lines, Span
 
 _PASSED_ROWS_MAX: Final = 3
 """If more scenarios than this passed with nothing to report, they share one row. So do fewer, if space is short.

@@ -9,18 +9,27 @@ from typing import Final
 
 from rich.console import Console
 
-from outlast.history._programs import OUTPUT_FILE
-from outlast.history.assessment import Assessment, ConfigChange, TriedRemedy
-from outlast.report._lab_differences import add_differences
-from outlast.report._review import add_review
-from outlast.report.assessment._before_after import add_before_after
-from outlast.report.assessment._columns import add_columns
-from outlast.report.assessment._exceptions import acceptance_notes, is_downtime_excused
-from outlast.report.assessment._headline import add_headline
-from outlast.report.assessment._labels import proof_text
-from outlast.report.assessment._screen import LABEL_WIDTH, one_screen
-from outlast.report.assessment._summary_table import add_summary_table, cell_span
-from outlast.report.assessment._with_fix import (
+from outlast._internal.assess.report.before_after import add_before_after
+from outlast._internal.assess.report.changes import diff_lines, same_edits, steps_of
+from outlast._internal.assess.report.columns import add_columns
+from outlast._internal.assess.report.exceptions import acceptance_notes, is_downtime_excused
+from outlast._internal.assess.report.findings import FindingEntry, finding_entries, rerun_result
+from outlast._internal.assess.report.headline import add_headline
+from outlast._internal.assess.report.labels import proof_text
+from outlast._internal.assess.report.recovery import (
+    footnotes,
+    recovery_rows,
+    rpo_objective,
+    rto_objective,
+)
+from outlast._internal.assess.report.screen import LABEL_WIDTH, one_screen
+from outlast._internal.assess.report.summary import (
+    simulation_note,
+    untested_by_reason,
+    unverified_advice,
+)
+from outlast._internal.assess.report.summary_table import add_summary_table, cell_span
+from outlast._internal.assess.report.with_fix import (
     AFTER_HEALING,
     apply_command,
     cell_with_fix,
@@ -29,21 +38,12 @@ from outlast.report.assessment._with_fix import (
     only_with_fix,
     other_problem,
 )
-from outlast.report.assessment.changes import diff_lines, same_edits, steps_of
-from outlast.report.assessment.findings import FindingEntry, finding_entries, rerun_result
-from outlast.report.assessment.recovery import (
-    footnotes,
-    recovery_rows,
-    rpo_objective,
-    rto_objective,
-)
-from outlast.report.assessment.summary import (
-    simulation_note,
-    untested_by_reason,
-    unverified_advice,
-)
-from outlast.report.assessment.wording import listed, sentence
-from outlast.report.lines import WIDTH_MAX, Lines, Span
+from outlast._internal.assess.report.wording import listed, sentence
+from outlast._internal.results.history.assessment import Assessment, ConfigChange, TriedRemedy
+from outlast._internal.results.history.programs import OUTPUT_FILE
+from outlast._internal.results.report.lab_differences import add_differences
+from outlast._internal.results.report.lines import WIDTH_MAX, Lines, Span
+from outlast._internal.results.report.review import add_review
 
 _LIST_CHARS_MAX: Final = 130
 _REASON_CHARS_MAX: Final = 45

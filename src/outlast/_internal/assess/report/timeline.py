@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.history.assessment import TimelineEvent
+from outlast._internal.results.history.assessment import TimelineEvent
 
 _MARKER_PERCENT: Final = 8
 """The width of a marker on a phone screen, in percent of the lane's width.

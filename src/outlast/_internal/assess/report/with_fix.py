@@ -9,11 +9,11 @@ import shlex
 from collections.abc import Iterable
 from typing import Final
 
-from outlast.history._review import REVIEW_KEY
-from outlast.history.assessment import Assessment, FindingKind, TestedFailure, TriedRemedy
-from outlast.report.assessment._labels import FINDING_TITLES
-from outlast.report.assessment.recovery import RecoveryCell
-from outlast.report.assessment.wording import assignments, count, seconds
+from outlast._internal.assess.report.labels import FINDING_TITLES
+from outlast._internal.assess.report.recovery import RecoveryCell
+from outlast._internal.assess.report.wording import assignments, count, seconds
+from outlast._internal.results.history.assessment import Assessment, FindingKind, TestedFailure, TriedRemedy
+from outlast._internal.results.history.review import REVIEW_KEY
 
 AFTER_HEALING: Final = "The fault is healed on time, and this counts from then."
 """The footnote for a recovery time that is marked with an asterisk."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 
-from outlast.history.wording import joined
-from outlast.history.wording import sentence as sentence
+from outlast._internal.base.wording import joined
+from outlast._internal.base.wording import sentence as sentence
 
 
 def count(number: int, noun: str) -> str:

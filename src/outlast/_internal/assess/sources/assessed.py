@@ -13,24 +13,29 @@ from typing import Any
 
 from pydantic import JsonValue
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.document import Document, Place
-from outlast.config.loader import PRESETS, clusters_in
-from outlast.config.overrides import parse_override
-from outlast.config.serialise import to_document
-from outlast.errors import ConfigError
-from outlast.history._lab_differences import MANAGER_STAYS_DOWN, LabDifference, described
-from outlast.plugins._stack.arguments import is_cluster_file
-from outlast.plugins._stack.attached_argument import attached_by
-from outlast.plugins._stack.clusters import UserCluster, UserClusters
-from outlast.plugins._stack.fixes import changes_of
-from outlast.plugins._stack.own_files import RUN_AS_WRITTEN, chosen_cluster, named_deployment, own_files
-from outlast.plugins._stack.reader import read_stack
-from outlast.plugins._stack.section import OWN_BUILDS, SETTABLE, SYSTEM, facts_of
-from outlast.plugins._stack.subject import read_subject
-from outlast.plugins._stack.unit_fixes import slow_to_restart
-from outlast.plugins.postgres.importers._assessed_cluster import AssessedCluster
-from outlast.plugins.postgres.importers.evidence import ImportOptions
+from outlast._internal.assess.sources.attached_argument import attached_by
+from outlast._internal.assess.sources.own_files import (
+    RUN_AS_WRITTEN,
+    chosen_cluster,
+    named_deployment,
+    own_files,
+)
+from outlast._internal.assess.sources.subject import read_subject
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.document import Document, Place
+from outlast._internal.base.config.loader import PRESETS, clusters_in
+from outlast._internal.base.config.overrides import parse_override
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import MANAGER_STAYS_DOWN, LabDifference, described
+from outlast._internal.deployment.stack.clusters import UserCluster, UserClusters
+from outlast._internal.places.as_written.reading.arguments import is_cluster_file
+from outlast._internal.places.as_written.reading.reader import read_stack
+from outlast._internal.places.as_written.remedies.fixes import changes_of
+from outlast._internal.places.as_written.remedies.unit_fixes import slow_to_restart
+from outlast._internal.places.as_written.section import OWN_BUILDS, SETTABLE, SYSTEM, facts_of
+from outlast._internal.translate.assessed_cluster import AssessedCluster
+from outlast._internal.translate.evidence import ImportOptions
 
 
 async def read_assessed(

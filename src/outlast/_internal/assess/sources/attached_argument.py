@@ -5,11 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from outlast.clusters import lookup
-from outlast.plugins._stack.arguments import document_at
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.places.as_written.reading.arguments import document_at
 
 if TYPE_CHECKING:
-    from outlast.plugins.attached.spec import AttachedSpec
+    from outlast._internal.places.attached.spec import AttachedSpec
 
 
 def attached_by(argument: str) -> AttachedSpec | None:
@@ -21,7 +21,7 @@ def attached_by(argument: str) -> AttachedSpec | None:
     ):
         return None
     # Imported here, because these modules load psycopg.
-    from outlast.plugins.attached.attachment import read_file
-    from outlast.plugins.attached.spec import attached
+    from outlast._internal.places.attached.attachment import read_file
+    from outlast._internal.places.attached.spec import attached
 
     return attached(lookup.open_lab(argument, lookup.LOOK)) if is_lab else read_file(Path(argument))

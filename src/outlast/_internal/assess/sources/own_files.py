@@ -8,21 +8,25 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.config.document import Document
-from outlast.config.loader import PRESETS
-from outlast.errors import ConfigError
-from outlast.history._review import FileReviews
-from outlast.plugins._deployment.discovery.file_names import is_other_material
-from outlast.plugins._deployment.discovery.unreviewable.steps import argument
-from outlast.plugins._deployment.operators.cloudnative import CloudNativeCluster
-from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.review.catalog import require_rules
-from outlast.plugins._stack.arguments import document_with_files, is_cluster_file, listed_files
-from outlast.plugins._stack.attached_argument import attached_by
-from outlast.plugins._stack.clusters import UserCluster, UserClusters, find_clusters
-from outlast.plugins._stack.next_steps import nothing_to_review
-from outlast.plugins._stack.review import review_found
-from outlast.plugins.postgres.importers._other_files import format_of
+from outlast._internal.assess.sources.attached_argument import attached_by
+from outlast._internal.base.config.document import Document
+from outlast._internal.base.config.loader import PRESETS
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.file_names import is_other_material
+from outlast._internal.deployment.operators.cloudnative import CloudNativeCluster
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.deployment.stack.clusters import UserCluster, UserClusters, find_clusters
+from outlast._internal.places.as_written.reading.arguments import (
+    document_with_files,
+    is_cluster_file,
+    listed_files,
+)
+from outlast._internal.results.history.review import FileReviews
+from outlast._internal.review.catalog import require_rules
+from outlast._internal.review.files import review_found
+from outlast._internal.review.next_steps import nothing_to_review
+from outlast._internal.review.unreviewable.steps import argument
+from outlast._internal.translate.other_files import format_of
 
 RUN_AS_WRITTEN: Final = (
     *("patroni", "patronictl", "repmgr", "pgpool", "haproxy", "pgbouncer", "postgresql", "pg_hba", "etcd"),

@@ -5,20 +5,20 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from outlast.config._imported import require_own_manager
-from outlast.config.importers.base import Source
-from outlast.config.importers.importer import Importer
-from outlast.config.loader import PRESETS, load_cluster
-from outlast.config.snapshot import FileSnapshot
-from outlast.errors import ConfigError
-from outlast.plugins._stack.arguments import is_described
-from outlast.plugins._stack.attached_argument import attached_by
-from outlast.plugins.postgres.editing.changes import UserFiles
-from outlast.plugins.postgres.editing.cluster_file import ClusterFileEditor
-from outlast.plugins.postgres.importers._assessed_cluster import AssessedCluster, translated_cluster
-from outlast.plugins.postgres.importers._other_files import expanded
-from outlast.plugins.postgres.importers.evidence import ImportOptions
-from outlast.plugins.postgres.importers.options import check_settings_agree
+from outlast._internal.assess.sources.attached_argument import attached_by
+from outlast._internal.base.config.imported import require_own_manager
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.config.importers.importer import Importer
+from outlast._internal.base.config.loader import PRESETS, load_cluster
+from outlast._internal.base.config.snapshot import FileSnapshot
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.places.as_written.reading.arguments import is_described
+from outlast._internal.postgres.editing.changes import UserFiles
+from outlast._internal.postgres.editing.cluster_file import ClusterFileEditor
+from outlast._internal.translate.assessed_cluster import AssessedCluster, translated_cluster
+from outlast._internal.translate.evidence import ImportOptions
+from outlast._internal.translate.options import check_settings_agree
+from outlast._internal.translate.other_files import expanded
 
 
 async def read_subject(
@@ -71,7 +71,7 @@ async def read_subject(
     live: list[tuple[Importer, Source]] = []
     for source, found in attached.items():
         # Imported here, because it loads psycopg.
-        from outlast.plugins.attached.local_copy import live_readers
+        from outlast._internal.places.attached.local_copy import live_readers
 
         live = await live_readers(found, source)
         if source in PRESETS:

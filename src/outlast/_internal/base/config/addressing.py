@@ -11,9 +11,9 @@ from ipaddress import IPv4Address, IPv4Network
 from itertools import chain
 from typing import Protocol
 
-from outlast.config.document import did_you_mean
-from outlast.config.fields import problem
-from outlast.config.formats.base import Path
+from outlast._internal.base.config.document import did_you_mean
+from outlast._internal.base.config.fields import problem
+from outlast._internal.base.config.formats.base import Path
 
 _FIRST = 11  # the offset in the subnet of the first assigned address, such as 172.28.0.11
 _PORT_NAME = re.compile(r"(?P<member>[^/]+)(?:/[a-z][a-z0-9-]*)?")

@@ -9,9 +9,9 @@ from typing import Annotated
 
 from pydantic import AfterValidator, PlainValidator
 
-from outlast.config.fields import Line
-from outlast.config.traits import offered
-from outlast.registry import Registry
+from outlast._internal.base.config.fields import Line
+from outlast._internal.base.config.traits import offered
+from outlast._internal.base.registry import Registry
 
 
 def buildable() -> Iterator[str]:

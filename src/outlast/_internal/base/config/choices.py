@@ -10,10 +10,10 @@ from pydantic import ValidationInfo
 from pydantic.json_schema import JsonSchemaValue
 from pydantic_core import CoreSchema, core_schema
 
-from outlast.config.document import did_you_mean, kind_of
-from outlast.config.fields import problem
-from outlast.config.traits import offered
-from outlast.registry import Registry
+from outlast._internal.base.config.document import did_you_mean, kind_of
+from outlast._internal.base.config.fields import problem
+from outlast._internal.base.config.traits import offered
+from outlast._internal.base.registry import Registry
 
 OFFLINE: Final = "offline"
 """The pydantic validation context for reading a stored run's cluster spec or drill without running it.

@@ -10,22 +10,22 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Annotated, Any, Literal
+from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field, PlainValidator, ValidationInfo
 from pydantic.dataclasses import dataclass
 
-from outlast.config.addressing import (
+from outlast._internal.base.config.addressing import (
     check_addresses,
     collect_ports,
     place_members,
     spare_addresses,
 )
-from outlast.config.builds import Buildable, BuildPath, ImageName
-from outlast.config.choices import RouteName, Runtime, System, is_adopted
-from outlast.config.choices import ServiceKind as ServiceKind
-from outlast.config.document import kind_of
-from outlast.config.fields import (
+from outlast._internal.base.config.builds import Buildable, BuildPath, ImageName
+from outlast._internal.base.config.choices import RouteName, Runtime, System, is_adopted
+from outlast._internal.base.config.choices import ServiceKind as ServiceKind
+from outlast._internal.base.config.document import kind_of
+from outlast._internal.base.config.fields import (
     STRICT,
     Address,
     DatabaseName,
@@ -42,16 +42,15 @@ from outlast.config.fields import (
     problem,
     whole,
 )
-from outlast.config.formats.base import Path
-from outlast.config.sectioned import Sectioned, SectionsField
-from outlast.config.sections import SECTIONS
-from outlast.config.traits import SystemTraits, systems_with, traits_of
-from outlast.config.zones import LinkSpec, check_zones, link_ends
-from outlast.errors import PluginError
-from outlast.history._lab_differences import LabDifference
-from outlast.moved import moved_names
-from outlast.registry import default_system
-from outlast.units import as_number
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.sectioned import Sectioned, SectionsField
+from outlast._internal.base.config.sections import SECTIONS
+from outlast._internal.base.config.traits import SystemTraits, systems_with, traits_of
+from outlast._internal.base.config.zones import LinkSpec, check_zones, link_ends
+from outlast._internal.base.errors import PluginError
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.base.registry import default_system
+from outlast._internal.base.units import as_number
 
 Role = Literal["primary", "standby", "read-only"]
 Sync = Literal["off", "on", "strict", "quorum"]
@@ -166,7 +165,7 @@ def _services(value: object, info: ValidationInfo) -> object:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class ClusterSpec(Sectioned):
-    """A validated cluster. Build one with outlast.config.load_cluster or from keyword arguments.
+    """A validated cluster. Build one with outlast._internal.base.config.load_cluster or from keyword arguments.
 
     A plugin's section is passed as an ordinary keyword argument, and ``ClusterSection.of`` returns its typed value.
     Invalid input raises pydantic.ValidationError, which the loader converts to ConfigError.
@@ -482,7 +481,3 @@ def _check_roles(nodes: Sequence[NodeSpec]) -> None:
         raise problem("no node has the primary role", "nodes")
     if len(primaries) > 1:
         raise problem("only one node can have the primary role", "nodes", primaries[1], "role")
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

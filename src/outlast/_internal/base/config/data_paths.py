@@ -9,9 +9,9 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.document import Document
-from outlast.config.sections import SECTIONS, HasSections
-from outlast.errors import ConfigError
+from outlast._internal.base.config.document import Document
+from outlast._internal.base.config.sections import SECTIONS, HasSections
+from outlast._internal.base.errors import ConfigError
 
 KEY: Final = "data"
 

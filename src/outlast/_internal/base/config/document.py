@@ -17,15 +17,15 @@ from pathlib import Path as FilePath
 
 from pydantic import JsonValue
 
-from outlast._secrets import cut_at_secret, redacted_value, secrets_in, without
-from outlast.config.formats._syntax_errors import syntax_error
-from outlast.config.formats.base import DEPTH_MAX, TOO_LARGE, TOO_MANY, Lines, Path, ReadError
-from outlast.config.formats.base import VALUES_MAX as VALUES_MAX
-from outlast.config.formats.templates import placeholder_in, placeholder_on_line, unfilled
-from outlast.config.formats.text import NOT_UTF8, UNDECODED, decode
-from outlast.config.snapshot import ACTIVE_SNAPSHOT
-from outlast.errors import ConfigError
-from outlast.text_encoding import SAVE_AS_UTF8
+from outlast._internal.base.config.formats.base import DEPTH_MAX, TOO_LARGE, TOO_MANY, Lines, Path, ReadError
+from outlast._internal.base.config.formats.base import VALUES_MAX as VALUES_MAX
+from outlast._internal.base.config.formats.syntax_errors import syntax_error
+from outlast._internal.base.config.formats.templates import placeholder_in, placeholder_on_line, unfilled
+from outlast._internal.base.config.formats.text import NOT_UTF8, UNDECODED, decode
+from outlast._internal.base.config.snapshot import ACTIVE_SNAPSHOT
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.secrets import cut_at_secret, redacted_value, secrets_in, without
+from outlast._internal.base.text_encoding import SAVE_AS_UTF8
 
 BYTES_MAX = 256 * 1024
 """The maximum size of a document, in bytes.
@@ -224,7 +224,7 @@ def _parser(text: str, suffix: str) -> Parser:
     name = _BY_SUFFIX[suffix] if suffix in _BY_SUFFIX else _format_of(text)
     # The parser is imported lazily. Most commands only read JSON that Outlast wrote, and the YAML parser is
     # slow to import.
-    module = import_module(f"outlast.config.formats.{name}")
+    module = import_module(f"outlast._internal.base.config.formats.{name}")
     parser: Parser = getattr(module, f"parse_{name}")
     return parser
 

@@ -21,11 +21,11 @@ from pydantic import (
 from pydantic.dataclasses import dataclass
 from pydantic.json_schema import SkipJsonSchema
 
-from outlast.config.choices import OFFLINE
-from outlast.config.choices import RouteName as RouteName
-from outlast.config.cluster import ClusterSpec
-from outlast.config.document import did_you_mean, kind_of
-from outlast.config.fields import (
+from outlast._internal.base.config.choices import OFFLINE
+from outlast._internal.base.config.choices import RouteName as RouteName
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.document import did_you_mean, kind_of
+from outlast._internal.base.config.fields import (
     STRICT,
     DurationS,
     Identifier,
@@ -38,14 +38,14 @@ from outlast.config.fields import (
     problem,
     whole,
 )
-from outlast.config.limits import Limit, parse_limit
-from outlast.config.operator import OperatorSwitches
-from outlast.config.target_lists import split_targets
-from outlast.config.timeouts import TimeoutsSetting
-from outlast.config.zones import zone_targets
-from outlast.errors import UnsuitableError
-from outlast.registry import Registry
-from outlast.units import parse_duration_s
+from outlast._internal.base.config.limits import Limit, parse_limit
+from outlast._internal.base.config.operator import OperatorSwitches
+from outlast._internal.base.config.target_lists import split_targets
+from outlast._internal.base.config.timeouts import TimeoutsSetting
+from outlast._internal.base.config.zones import zone_targets
+from outlast._internal.base.errors import UnsuitableError
+from outlast._internal.base.registry import Registry
+from outlast._internal.base.units import parse_duration_s
 
 ENTRY_HOST = "entry-host"
 """The host that holds the address to which clients connect."""

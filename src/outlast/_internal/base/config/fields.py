@@ -16,10 +16,10 @@ from typing import Annotated
 from pydantic import BeforeValidator, ConfigDict, PlainValidator
 from pydantic_core import PydanticCustomError
 
-from outlast.config.document import kind_of
-from outlast.config.target_lists import join_targets
-from outlast.errors import ConfigError
-from outlast.units import as_number, as_switch, parse_duration_s, parse_rate_per_s
+from outlast._internal.base.config.document import kind_of
+from outlast._internal.base.config.target_lists import join_targets
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.units import as_number, as_switch, parse_duration_s, parse_rate_per_s
 
 STRICT = ConfigDict(extra="forbid", validate_default=True, populate_by_name=True, defer_build=True)
 """The pydantic configuration that the configuration models share.

@@ -6,10 +6,10 @@ import json
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.serialise import to_document
-from outlast.errors import ConfigError
-from outlast.history._lab_differences import LabDifference
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import LabDifference
 
 _TEST_EQUIPMENT: Final = (
     *("name", "ports", "ports_if_free", "disks", "wal_disks", "clocks", "runtime", "network"),

@@ -5,10 +5,10 @@ from __future__ import annotations
 import contextlib
 import math
 
-from outlast.checkers.definition import LIMITS, Limit, LimitDefinition, LimitKind
-from outlast.config.document import kind_of
-from outlast.config.fields import problem
-from outlast.units import as_number, as_share, as_switch, parse_duration_s
+from outlast._internal.base.config.document import kind_of
+from outlast._internal.base.config.fields import problem
+from outlast._internal.base.units import as_number, as_share, as_switch, parse_duration_s
+from outlast._internal.results.checkers.definition import LIMITS, Limit, LimitDefinition, LimitKind
 
 __all__ = ["LIMITS", "Limit", "LimitDefinition", "LimitKind", "parse_limit"]
 

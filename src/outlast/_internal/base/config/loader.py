@@ -10,27 +10,33 @@ from dataclasses import replace
 from difflib import get_close_matches
 from itertools import cycle
 from pathlib import Path as FilePath
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from pydantic import JsonValue
 
-from outlast.config._data_paths import anchored
-from outlast.config._imported import with_replacements
-from outlast.config.choices import OFFLINE
-from outlast.config.cluster import ClusterSpec
-from outlast.config.document import Document, Place, dotted, parse_document, read_document, read_text
-from outlast.config.drill import ClusterNeeds, DrillSpec
-from outlast.config.formats.base import Path
-from outlast.config.overrides import apply_overrides, parse_override, split_overrides
-from outlast.config.serialise import to_document
-from outlast.config.settings import scope_of
-from outlast.config.timeline_check import check_timeline
-from outlast.config.until import with_overrides_first
-from outlast.config.validate import settings_of, validate
-from outlast.config.zones import link_ends
-from outlast.errors import ConfigError
-from outlast.moved import moved_names
-from outlast.registry import Registry
+from outlast._internal.base.config.choices import OFFLINE
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.data_paths import anchored
+from outlast._internal.base.config.document import (
+    Document,
+    Place,
+    dotted,
+    parse_document,
+    read_document,
+    read_text,
+)
+from outlast._internal.base.config.drill import ClusterNeeds, DrillSpec
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.imported import with_replacements
+from outlast._internal.base.config.overrides import apply_overrides, parse_override, split_overrides
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.config.settings import scope_of
+from outlast._internal.base.config.timeline_check import check_timeline
+from outlast._internal.base.config.until import with_overrides_first
+from outlast._internal.base.config.validate import settings_of, validate
+from outlast._internal.base.config.zones import link_ends
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.registry import Registry
 
 PRESETS: Registry[FilePath] = Registry("presets", FilePath)
 DRILLS: Registry[FilePath] = Registry("drills", FilePath)
@@ -88,8 +94,10 @@ def load_clusters(
 
 def _is_managers_file(source: str | FilePath) -> bool:
     """Return whether a file is a cluster manager's configuration, such as patroni.yml, and not a cluster file."""
-    from outlast.config.importers.base import Source  # imported lazily: most commands need no importer
-    from outlast.config.importers.registry import importer_of
+    from outlast._internal.base.config.importers.base import (
+        Source,  # imported lazily: most commands need no importer
+    )
+    from outlast._internal.base.config.importers.registry import importer_of
 
     try:
         read = Source.read(str(source))
@@ -275,10 +283,6 @@ def _named(document: Document, source: str | FilePath) -> Document:
         return document
     stem = re.sub(r"[^A-Za-z0-9_-]+", "-", FilePath(source).stem)[:63].strip("-_")
     return document.with_value(("name",), stem or None, document.place(()))
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)
 
 
 def _fitted(preset: Document, changed: Document) -> Document:

@@ -7,8 +7,8 @@ from typing import Annotated, Final, Literal, get_args
 
 from pydantic import BeforeValidator
 
-from outlast.config.document import did_you_mean, kind_of
-from outlast.config.fields import Switch, problem
+from outlast._internal.base.config.document import did_you_mean, kind_of
+from outlast._internal.base.config.fields import Switch, problem
 
 OperatorActionName = Literal[
     "start",

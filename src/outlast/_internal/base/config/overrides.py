@@ -8,10 +8,10 @@ from dataclasses import dataclass
 
 from pydantic import JsonValue
 
-from outlast.config.document import Document, Place, did_you_mean, parse_value
-from outlast.config.sections import SECTIONS
-from outlast.config.settings import known_keys, scope_of
-from outlast.errors import ConfigError
+from outlast._internal.base.config.document import Document, Place, did_you_mean, parse_value
+from outlast._internal.base.config.sections import SECTIONS
+from outlast._internal.base.config.settings import known_keys, scope_of
+from outlast._internal.base.errors import ConfigError
 
 _PART = r'(?:"[^"]+"|[^".=\s]+)'
 _OVERRIDE = re.compile(rf"(?P<key>{_PART}(?:\.{_PART})*)=(?P<value>.*)", re.DOTALL)

@@ -22,8 +22,8 @@ from pydantic.fields import FieldInfo
 from pydantic.json_schema import JsonSchemaValue
 from pydantic_core import ArgsKwargs, CoreSchema
 
-from outlast.config.fields import problem
-from outlast.config.sections import (
+from outlast._internal.base.config.fields import problem
+from outlast._internal.base.config.sections import (
     SECTIONS,
     SECTIONS_FIELD,
     ClusterSection,

@@ -24,9 +24,9 @@ from pydantic import Field, JsonValue, TypeAdapter
 from pydantic.dataclasses import dataclass
 from pydantic.fields import FieldInfo
 
-from outlast.config.fields import STRICT
-from outlast.errors import PluginError
-from outlast.registry import Registry
+from outlast._internal.base.config.fields import STRICT
+from outlast._internal.base.errors import PluginError
+from outlast._internal.base.registry import Registry
 
 
 class HasSections(Protocol):

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, cast
 
 from pydantic import JsonValue, TypeAdapter
 
-from outlast.config.cluster import ClusterSpec
+from outlast._internal.base.config.cluster import ClusterSpec
 
 if TYPE_CHECKING:
     from _typeshed import DataclassInstance

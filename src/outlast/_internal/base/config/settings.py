@@ -10,12 +10,12 @@ from pydantic import JsonValue
 from pydantic.fields import FieldInfo
 from pydantic_core import to_jsonable_python
 
-from outlast.config.builds import buildable
-from outlast.config.cluster import ClusterSpec
-from outlast.config.drill import DrillSpec, WorkloadSpec
-from outlast.config.sections import SECTIONS
-from outlast.config.validate import settings_of
-from outlast.registry import warn_once
+from outlast._internal.base.config.builds import buildable
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.drill import DrillSpec, WorkloadSpec
+from outlast._internal.base.config.sections import SECTIONS
+from outlast._internal.base.config.validate import settings_of
+from outlast._internal.base.registry import warn_once
 
 Scope = Literal["cluster", "drill", "workload"]
 

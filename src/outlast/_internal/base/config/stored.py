@@ -10,15 +10,15 @@ from typing import Any, TypeVar
 
 from pydantic import JsonValue
 
-from outlast.config.choices import is_adopted
-from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
-from outlast.config.document import parse_document, read_document
-from outlast.config.sections import SECTIONS, SECTIONS_FIELD, SectionValues, settings_class
-from outlast.config.validate import validate
-from outlast.config.zones import LinkSpec
-from outlast.errors import PluginError
-from outlast.history._lab_differences import differences_in
-from outlast.registry import Registry
+from outlast._internal.base.config.choices import is_adopted
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast._internal.base.config.document import parse_document, read_document
+from outlast._internal.base.config.sections import SECTIONS, SECTIONS_FIELD, SectionValues, settings_class
+from outlast._internal.base.config.validate import validate
+from outlast._internal.base.config.zones import LinkSpec
+from outlast._internal.base.errors import PluginError
+from outlast._internal.base.lab_differences import differences_in
+from outlast._internal.base.registry import Registry
 
 T = TypeVar("T")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.errors import ConfigError
+from outlast._internal.base.errors import ConfigError
 
 DRAWN: Final = ("sync-standby", "one-standby", "dcs-member", "watchdog-standby")
 """Targets that pick one host from several candidates. In a list, each picks a host that is not yet selected."""

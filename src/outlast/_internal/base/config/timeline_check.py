@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from outlast.config.document import Document
-from outlast.config.drill import DrillSpec, TimelineEntry
-from outlast.config.until import until_conflict
+from outlast._internal.base.config.document import Document
+from outlast._internal.base.config.drill import DrillSpec, TimelineEntry
+from outlast._internal.base.config.until import until_conflict
 
 _ROUNDING_S = 1e-6
 

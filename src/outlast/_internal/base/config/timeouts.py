@@ -10,9 +10,9 @@ from typing import Annotated, Final
 
 from pydantic import PlainValidator
 
-from outlast.config.document import did_you_mean, kind_of
-from outlast.config.fields import problem
-from outlast.units import as_number, parse_duration_s
+from outlast._internal.base.config.document import did_you_mean, kind_of
+from outlast._internal.base.config.fields import problem
+from outlast._internal.base.units import as_number, parse_duration_s
 
 NONE: Final = "none"
 KEEPALIVES: Final = ("keepalives_idle", "keepalives_interval", "keepalives_count")

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any, Final
 
-from outlast.registry import Registry
+from outlast._internal.base.registry import Registry
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from copy import deepcopy
 from typing import Any, Final
 
-from outlast.config.drill import DrillSpec
+from outlast._internal.base.config.drill import DrillSpec
 
 UNSTATED: Final = "unstated"
 """The name of the note in which a stored run lists these keys."""

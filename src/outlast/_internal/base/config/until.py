@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from outlast.checkers.definition import LIMITS
-from outlast.config.document import Document
-from outlast.config.drill import DrillSpec
-from outlast.config.formats.base import Path
-from outlast.config.overrides import Override, parse_override
+from outlast._internal.base.config.document import Document
+from outlast._internal.base.config.drill import DrillSpec
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.overrides import Override, parse_override
+from outlast._internal.results.checkers.definition import LIMITS
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,11 +10,11 @@ from pydantic import TypeAdapter, ValidationError
 from pydantic.fields import FieldInfo
 from pydantic_core import ErrorDetails
 
-from outlast.config.document import Document, did_you_mean, kind_of
-from outlast.config.formats.base import Path
-from outlast.config.sectioned import Sectioned
-from outlast.config.sections import SECTIONS_FIELD
-from outlast.errors import ConfigError
+from outlast._internal.base.config.document import Document, did_you_mean, kind_of
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.sectioned import Sectioned
+from outlast._internal.base.config.sections import SECTIONS_FIELD
+from outlast._internal.base.errors import ConfigError
 
 Model = TypeVar("Model")
 

@@ -11,14 +11,14 @@ from pydantic import JsonValue
 from ruamel.yaml import YAML
 from ruamel.yaml.comments import CommentedMap, CommentedSeq
 
-from outlast.config._unstated import unstated_keys, without_keys
-from outlast.config.cluster import ClusterSpec
-from outlast.config.drill import DrillSpec
-from outlast.config.loader import load_clusters, preset_names
-from outlast.config.sections import SECTIONS
-from outlast.config.serialise import to_document
-from outlast.config.timeline_check import with_late_heals_at_end
-from outlast.config.timeouts import NONE
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.drill import DrillSpec
+from outlast._internal.base.config.loader import load_clusters, preset_names
+from outlast._internal.base.config.sections import SECTIONS
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.config.timeline_check import with_late_heals_at_end
+from outlast._internal.base.config.timeouts import NONE
+from outlast._internal.base.config.unstated import unstated_keys, without_keys
 
 LINE_CHARS: Final = 110
 _ORDER: Final = (

@@ -10,9 +10,9 @@ from typing import Annotated, Final
 from pydantic import Field, PlainSerializer, PlainValidator
 from pydantic.dataclasses import dataclass
 
-from outlast.config.document import did_you_mean, kind_of
-from outlast.config.fields import STRICT, DurationS, problem
-from outlast.errors import ConfigError
+from outlast._internal.base.config.document import did_you_mean, kind_of
+from outlast._internal.base.config.fields import STRICT, DurationS, problem
+from outlast._internal.base.errors import ConfigError
 
 ZONE: Final = "zone:"
 LINK: Final = "link:"

@@ -4,7 +4,7 @@
 recognise a new form, extend one of the searches, and add a line to ``tests/support/secret_samples.py``.
 """
 
-from outlast._secrets.hiding import (
+from outlast._internal.base.secrets.hiding import (
     HIDDEN,
     cut_at_secret,
     hide,

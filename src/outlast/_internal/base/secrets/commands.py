@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from outlast._secrets import values
-from outlast._secrets.source import SecretPlace, SourceText
+from outlast._internal.base.secrets import values
+from outlast._internal.base.secrets.source import SecretPlace, SourceText
 
 _MAX_ARGUMENTS: Final = 100
 

@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple
 
-from outlast._secrets.source import SecretPlace, SourceText
+from outlast._internal.base.secrets.source import SecretPlace, SourceText
 
 
 class Decoded(NamedTuple):

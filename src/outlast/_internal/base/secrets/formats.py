@@ -10,9 +10,9 @@ from pathlib import PurePosixPath
 from typing import Final
 from urllib.parse import unquote
 
-from outlast._secrets import values
-from outlast._secrets.settings import secret_part
-from outlast._secrets.source import SecretPlace, SourceText
+from outlast._internal.base.secrets import values
+from outlast._internal.base.secrets.settings import secret_part
+from outlast._internal.base.secrets.source import SecretPlace, SourceText
 
 _UNTIL_QUOTE: Final = r"(?P<secret>(?>(?:\\.|(?!(?P=quote)).)+))(?P=quote)"
 _QUOTE: Final = r"""(?P<quote>['"])"""

@@ -9,9 +9,9 @@ import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
-from outlast._secrets.names import mentions_secret
-from outlast._secrets.search import find_in_arguments, find_in_log, find_in_setting, find_known
-from outlast._secrets.source import SecretPlace
+from outlast._internal.base.secrets.names import mentions_secret
+from outlast._internal.base.secrets.search import find_in_arguments, find_in_log, find_in_setting, find_known
+from outlast._internal.base.secrets.source import SecretPlace
 
 HIDDEN: Final = "REDACTED"
 _PLAIN_HEADER: Final = re.compile(r"accept(-\w+)?|content-type|host|user-agent", re.IGNORECASE)

@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final
 from urllib.parse import quote
 
-from outlast._secrets import commands, encodings, formats, names, settings, shapes, values
-from outlast._secrets.source import SecretPlace, SourceText
+from outlast._internal.base.secrets import commands, encodings, formats, names, settings, shapes, values
+from outlast._internal.base.secrets.source import SecretPlace, SourceText
 
 _MAX_LAYERS: Final = 3
 """How many nested encodings are removed from a message, such as JSON in CSV in JSON."""
@@ -104,7 +104,9 @@ def find_known(text: str, secrets: Iterable[str]) -> Iterator[SecretPlace]:
 def _searches(source: SourceText) -> Iterator[Callable[[SourceText], Iterator[SecretPlace]]]:
     """Yield the searches for a text. Where matches overlap, the earlier search wins, as it is more precise."""
     if source.is_yaml:
-        from outlast._secrets.yaml_values import in_yaml  # imported late: most commands need no YAML parser
+        from outlast._internal.base.secrets.yaml_values import (
+            in_yaml,  # imported late: most commands need no YAML parser
+        )
 
         yield in_yaml
     yield from (shapes.private_keys, formats.in_formats)

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast._secrets import values
-from outlast._secrets.names import CUES, NameKind, name_kind, names_password
-from outlast._secrets.source import MAX_VALUE_CHARS, SecretPlace, SourceText
+from outlast._internal.base.secrets import values
+from outlast._internal.base.secrets.names import CUES, NameKind, name_kind, names_password
+from outlast._internal.base.secrets.source import MAX_VALUE_CHARS, SecretPlace, SourceText
 
 _NAME_AND_SIGN: Final = r"""(?x)
     (?<![\w.-]) (?![\d.-]++(?!\w)) (?=(?P<name>[\w.-]{1,100}+)(?P<sign>

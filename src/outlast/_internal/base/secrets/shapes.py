@@ -9,9 +9,9 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast._secrets import values
-from outlast._secrets.names import NameKind, name_kind
-from outlast._secrets.source import SecretPlace, SourceText
+from outlast._internal.base.secrets import values
+from outlast._internal.base.secrets.names import NameKind, name_kind
+from outlast._internal.base.secrets.source import SecretPlace, SourceText
 
 _PRIVATE_KEY: Final = r"-----BEGIN[ A-Z]{,30}PRIVATE KEY(?: BLOCK)?-----[\s\S]*?(?:-----END[ A-Z]*-----|\Z)"
 _LAST_BASE64_WORD: Final = re.compile(r"(?<!\S)[A-Za-z\d+/]{2,76}+={,2}+(?=\r?$)", re.MULTILINE)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast._secrets.hiding import secrets_in
-from outlast._secrets.names import mentions_secret
+from outlast._internal.base.secrets.hiding import secrets_in
+from outlast._internal.base.secrets.names import mentions_secret
 
 _OPAQUE: Final = re.compile(r"://|(?=[A-Za-z+=]*\d)(?=\d*[A-Za-z])[A-Za-z0-9+=]{16}|[0-9a-f-]{36}")
 _NEAR_SECRET: Final = re.compile(

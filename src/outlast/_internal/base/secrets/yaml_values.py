@@ -10,9 +10,9 @@ from ruamel.yaml import YAML
 from ruamel.yaml.error import YAMLError
 from ruamel.yaml.nodes import MappingNode, Node, ScalarNode, SequenceNode
 
-from outlast._secrets.names import NameKind, name_kind
-from outlast._secrets.settings import secret_part
-from outlast._secrets.source import SecretPlace, SourceText
+from outlast._internal.base.secrets.names import NameKind, name_kind
+from outlast._internal.base.secrets.settings import secret_part
+from outlast._internal.base.secrets.source import SecretPlace, SourceText
 
 
 def in_yaml(source: SourceText) -> Iterator[SecretPlace]:

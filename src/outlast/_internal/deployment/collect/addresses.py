@@ -6,11 +6,11 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.plugins._deployment.facts.services import HOST_NAME as NAME
-from outlast.plugins._deployment.remote import ask
-from outlast.plugins._stack.collect import scripts
-from outlast.plugins._stack.collect.host import CollectedHost, uncommented
+from outlast._internal.base.errors import HostError
+from outlast._internal.deployment.collect import scripts
+from outlast._internal.deployment.collect.host import CollectedHost, uncommented
+from outlast._internal.deployment.facts.services import HOST_NAME as NAME
+from outlast._internal.deployment.remote import ask
 
 LOOKUPS_MAX: Final = 100
 _ADDRESS: Final = r"\d{1,3}(?:\.\d{1,3}){3}"

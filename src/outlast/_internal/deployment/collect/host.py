@@ -8,16 +8,16 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.plugins._deployment.facts.services import LiveHost
-from outlast.plugins._deployment.formats.units import BY_HAND, STOPPED, UNIT_DIRECTORIES, load_unit
-from outlast.plugins._deployment.hosts import COLLECTED_PRESET, LIVE_SETTINGS, HostFile, StackHost
-from outlast.plugins._deployment.model.patroni import local_config
-from outlast.plugins._deployment.remote import Records, ask, encoded
-from outlast.plugins._deployment.services import HostService, services_of, supply_units
-from outlast.plugins._stack.collect import scripts
-from outlast.plugins._stack.collect.startup import Startup, startup_of
-from outlast.plugins._stack.directory import BYTES_MAX, FILES_MAX
+from outlast._internal.base.errors import HostError
+from outlast._internal.deployment.collect import scripts
+from outlast._internal.deployment.collect.startup import Startup, startup_of
+from outlast._internal.deployment.facts.services import LiveHost
+from outlast._internal.deployment.formats.units import BY_HAND, STOPPED, UNIT_DIRECTORIES, load_unit
+from outlast._internal.deployment.hosts import COLLECTED_PRESET, LIVE_SETTINGS, HostFile, StackHost
+from outlast._internal.deployment.model.patroni import local_config
+from outlast._internal.deployment.remote import Records, ask, encoded
+from outlast._internal.deployment.services import HostService, services_of, supply_units
+from outlast._internal.deployment.stack.directory import BYTES_MAX, FILES_MAX
 
 DEPTH_MAX: Final = 8
 _NEVER: Final = re.compile(

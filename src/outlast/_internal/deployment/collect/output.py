@@ -14,19 +14,19 @@ from pathlib import Path
 
 import yaml  # type: ignore[import-untyped]  # comes with Patroni
 
-from outlast._private_files import write_private
-from outlast.errors import ConfigError
-from outlast.history._lab_differences import LabDifference, described
-from outlast.hosts.attached.transport import MachineAccess
-from outlast.plugins._deployment.facts.model import FACTS_FILE, ClusterFacts, dump_facts
-from outlast.plugins._deployment.facts.observe import observe, survey_hosts, together
-from outlast.plugins._deployment.hosts import LIVE_SETTINGS
-from outlast.plugins._deployment.remote import encoded, shared_connections
-from outlast.plugins._stack.collect.addresses import hosts_file
-from outlast.plugins._stack.collect.host import CollectedHost
-from outlast.plugins._stack.collect.passwords import Passwords
-from outlast.plugins._stack.directory import read_directory
-from outlast.plugins._stack.loose.saving import DIFFERENCES
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import LabDifference, described
+from outlast._internal.base.private_files import write_private
+from outlast._internal.deployment.collect.addresses import hosts_file
+from outlast._internal.deployment.collect.host import CollectedHost
+from outlast._internal.deployment.collect.passwords import Passwords
+from outlast._internal.deployment.facts.model import FACTS_FILE, ClusterFacts, dump_facts
+from outlast._internal.deployment.facts.observe import observe, survey_hosts, together
+from outlast._internal.deployment.hosts import LIVE_SETTINGS
+from outlast._internal.deployment.loose.saving import DIFFERENCES
+from outlast._internal.deployment.remote import encoded, shared_connections
+from outlast._internal.deployment.stack.directory import read_directory
+from outlast._internal.lab.hosts.attached.transport import MachineAccess
 
 
 async def collect_hosts(

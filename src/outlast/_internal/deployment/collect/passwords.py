@@ -15,10 +15,10 @@ from collections import defaultdict
 from collections.abc import Iterable
 from typing import Final
 
-from outlast._secrets import values
-from outlast._secrets.search import find_secrets
-from outlast._secrets.source import SecretPlace, SourceText
-from outlast.plugins._deployment.remote import encoded
+from outlast._internal.base.secrets import values
+from outlast._internal.base.secrets.search import find_secrets
+from outlast._internal.base.secrets.source import SecretPlace, SourceText
+from outlast._internal.deployment.remote import encoded
 
 _HASH: Final = re.compile(r"md5[0-9a-f]{32}|SCRAM-SHA-256\$.+|AES[\w+/=]{24,}")
 _PLAIN_WORD: Final = re.compile(r"[a-z_]{,11}|\d{,11}|.{,5}", re.DOTALL)

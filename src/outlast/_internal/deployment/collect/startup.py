@@ -6,8 +6,8 @@ import shlex
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.plugins._deployment.facts.model import UnitFact
-from outlast.plugins._deployment.facts.services import LiveHost, LiveService
+from outlast._internal.deployment.facts.model import UnitFact
+from outlast._internal.deployment.facts.services import LiveHost, LiveService
 
 _DEFAULT_UNITS: Final = {"pgpool": "pgpool2"}
 _OWN_POSTGRES: Final = "postgresql-by-hand"

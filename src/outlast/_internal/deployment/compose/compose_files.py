@@ -20,12 +20,12 @@ from typing import Any, Final
 from ruamel.yaml import YAML
 from ruamel.yaml.nodes import MappingNode, Node, SequenceNode
 
-from outlast.config.document import dotted
-from outlast.config.importers.base import At, Source
-from outlast.plugins.compose._invocation import DEFAULT_NAMES
-from outlast.plugins.compose.importer.long_form import Replaced, Tree, as_list, as_mapping, long_form
-from outlast.plugins.compose.importer.variables import Text, interpolate, read_env_file
-from outlast.plugins.compose.importer.version_1 import upgraded
+from outlast._internal.base.config.document import dotted
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.deployment.compose.invocation import DEFAULT_NAMES
+from outlast._internal.deployment.compose.long_form import Replaced, Tree, as_list, as_mapping, long_form
+from outlast._internal.deployment.compose.variables import Text, interpolate, read_env_file
+from outlast._internal.deployment.compose.version_1 import upgraded
 
 FILES_MAX: Final = 200
 """The maximum number of files that a project may load, counting repeats. It also limits ``extends`` chains."""

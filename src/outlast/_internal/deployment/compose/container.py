@@ -13,24 +13,24 @@ from functools import cached_property
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from outlast.config.importers.base import At, Source, shown
-from outlast.plugins.compose.importer.compose_files import LoadedProject
-from outlast.plugins.compose.importer.container_files import (
+from outlast._internal.base.config.importers.base import At, Source, shown
+from outlast._internal.deployment.compose.compose_files import LoadedProject
+from outlast._internal.deployment.compose.container_files import (
     CONFIGURATION,
     ContainerFile,
     copied_files,
     mounted_files,
 )
-from outlast.plugins.compose.importer.dockerfile import BuildStage, read_stage
-from outlast.plugins.compose.importer.long_form import Tree, as_list, as_mapping
-from outlast.plugins.compose.importer.shell import (
+from outlast._internal.deployment.compose.dockerfile import BuildStage, read_stage
+from outlast._internal.deployment.compose.long_form import Tree, as_list, as_mapping
+from outlast._internal.deployment.compose.shell import (
     embedded,
     expand,
     expand_script,
     here_documents,
     without_comments,
 )
-from outlast.plugins.compose.importer.variables import HIDDEN, Text, is_hidden, read_env_file
+from outlast._internal.deployment.compose.variables import HIDDEN, Text, is_hidden, read_env_file
 
 COPIES_MAX: Final = 64
 _DATA: Final = re.compile(

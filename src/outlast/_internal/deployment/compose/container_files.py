@@ -12,11 +12,11 @@ from functools import cached_property
 from itertools import islice
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins.compose.importer._images import IMAGE_DIRECTORY
-from outlast.plugins.compose.importer.shell import embedded
-from outlast.plugins.compose.importer.variables import Text
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.compose.images import IMAGE_DIRECTORY
+from outlast._internal.deployment.compose.shell import embedded
+from outlast._internal.deployment.compose.variables import Text
 
 _FOLDER_FILES_MAX: Final = 200
 CONFIGURATION: Final = re.compile(

@@ -15,10 +15,10 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
-from outlast.config.importers.base import At, Source
-from outlast.plugins.compose.importer.long_form import Tree, as_mapping
-from outlast.plugins.compose.importer.shell import embedded, expand, split_words, without_comments
-from outlast.plugins.compose.importer.variables import Text, is_hidden
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.deployment.compose.long_form import Tree, as_mapping
+from outlast._internal.deployment.compose.shell import embedded, expand, split_words, without_comments
+from outlast._internal.deployment.compose.variables import Text, is_hidden
 
 _INSTRUCTION: Final = re.compile(
     r"^[ \t]*(FROM|ARG|ENV|COPY|ADD|WORKDIR|CMD|ENTRYPOINT|RUN)[ \t]+((?:\\[ \t]*\n\s*|.)*)",

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeAlias
 
-from outlast.config.importers.base import At
-from outlast.plugins.compose.importer.variables import Text
+from outlast._internal.base.config.importers.base import At
+from outlast._internal.deployment.compose.variables import Text
 
 Tree: TypeAlias = dict[Any, Any]
 """A YAML mapping in a Compose file. Its keys and scalars are ``Text``: strings that know their file and line."""

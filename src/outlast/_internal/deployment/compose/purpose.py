@@ -11,10 +11,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.plugins.compose.importer._roles import CONTAINER_RECOGNISERS, MANAGED, ContainerRole
-from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.long_form import as_mapping
-from outlast.plugins.compose.importer.shell import runs
+from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.long_form import as_mapping
+from outlast._internal.deployment.compose.roles import CONTAINER_RECOGNISERS, MANAGED, ContainerRole
+from outlast._internal.deployment.compose.shell import runs
 
 SERVER: Final = "server"
 JOB: Final = "job"

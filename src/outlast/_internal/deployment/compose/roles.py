@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from outlast.config.importers.base import At
-from outlast.plugins.compose.importer.container import Container
-from outlast.registry import Registry
+from outlast._internal.base.config.importers.base import At
+from outlast._internal.base.registry import Registry
+from outlast._internal.deployment.compose.container import Container
 
 MANAGED: Final = 8
 """A container whose ``ContainerRole.strength`` is at least this value is taken to run a cluster manager.

@@ -7,8 +7,8 @@ import shlex
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from outlast.config.importers.base import Source, is_secret
-from outlast.plugins.compose.importer.variables import HIDDEN, TEXT_MAX, Text
+from outlast._internal.base.config.importers.base import Source, is_secret
+from outlast._internal.deployment.compose.variables import HIDDEN, TEXT_MAX, Text
 
 _VARIABLE: Final = re.compile(
     r"\$\{(?P<name>\w+)(?:(?P<how>:?[-=?])(?P<default>[^{}]*))?\}|\$(?P<bare>[A-Za-z_]\w*)"

@@ -12,10 +12,10 @@ from contextvars import ContextVar
 from pathlib import Path
 from typing import Final
 
-from outlast.config.document import read_text
-from outlast.config.formats._env_syntax import ESCAPES, env_entries
-from outlast.config.formats.base import DEPTH_MAX
-from outlast.config.importers.base import At, is_secret
+from outlast._internal.base.config.document import read_text
+from outlast._internal.base.config.formats.base import DEPTH_MAX
+from outlast._internal.base.config.formats.env_syntax import ESCAPES, env_entries
+from outlast._internal.base.config.importers.base import At, is_secret
 
 HIDDEN: Final = "hidden"
 """The placeholder for a password's value, which keeps passwords out of the import notes."""

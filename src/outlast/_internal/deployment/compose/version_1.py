@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from outlast.plugins.compose.importer.long_form import Tree, as_mapping
+from outlast._internal.deployment.compose.long_form import Tree, as_mapping
 
 _SECTIONS: Final = {"version", "services", "include", "volumes", "networks", "configs", "secrets"}
 _ORIGINS: Final = ("image", "build")

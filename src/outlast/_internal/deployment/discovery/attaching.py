@@ -6,11 +6,11 @@ import re
 from collections.abc import Sequence
 from functools import partial
 
-from outlast.plugins._deployment.commands import significant_lines
-from outlast.plugins._deployment.discovery.files import FoundFile
-from outlast.plugins._deployment.discovery.kinds import STORE_KINDS
-from outlast.plugins._deployment.discovery.loose_cluster import LooseCluster, closest_clusters
-from outlast.plugins._deployment.discovery.serving import (
+from outlast._internal.deployment.commands import significant_lines
+from outlast._internal.deployment.discovery.files import FoundFile
+from outlast._internal.deployment.discovery.kinds import STORE_KINDS
+from outlast._internal.deployment.discovery.loose_cluster import LooseCluster, closest_clusters
+from outlast._internal.deployment.discovery.serving import (
     SERVING_KINDS,
     best_of,
     fronts_postgres,

@@ -9,30 +9,30 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from outlast.plugins._deployment.discovery.attaching import attach_files, near_owners
-from outlast.plugins._deployment.discovery.companions import CompanionFinder
-from outlast.plugins._deployment.discovery.file_names import kind_by_name, rendered_paths, without_numbers
-from outlast.plugins._deployment.discovery.files import (
+from outlast._internal.deployment.discovery.attaching import attach_files, near_owners
+from outlast._internal.deployment.discovery.companions import CompanionFinder
+from outlast._internal.deployment.discovery.file_names import kind_by_name, rendered_paths, without_numbers
+from outlast._internal.deployment.discovery.files import (
     ENCRYPTED,
     LINKED_DIRECTORY,
     FoundFile,
     read_whole,
     recognise_files,
 )
-from outlast.plugins._deployment.discovery.fragments import find_fragmented
-from outlast.plugins._deployment.discovery.grouping import group_members, is_among
-from outlast.plugins._deployment.discovery.kinds import MANAGER_KINDS, top_keys
-from outlast.plugins._deployment.discovery.loose_cluster import LooseCluster, closest_clusters
-from outlast.plugins._deployment.discovery.members import ClusterMember, read_member
-from outlast.plugins._deployment.discovery.serving import (
+from outlast._internal.deployment.discovery.fragments import find_fragmented
+from outlast._internal.deployment.discovery.grouping import group_members, is_among
+from outlast._internal.deployment.discovery.kinds import MANAGER_KINDS, top_keys
+from outlast._internal.deployment.discovery.loose_cluster import LooseCluster, closest_clusters
+from outlast._internal.deployment.discovery.members import ClusterMember, read_member
+from outlast._internal.deployment.discovery.serving import (
     backend_hosts,
     may_front_postgres,
     served_by,
 )
-from outlast.plugins._deployment.discovery.walk import FileListing, ListedFile
+from outlast._internal.deployment.discovery.walk import FileListing, ListedFile
 
 if TYPE_CHECKING:
-    from outlast.plugins._deployment.discovery.compose import ComposeService
+    from outlast._internal.deployment.discovery.compose import ComposeService
 
 Projects = dict[FoundFile, list["ComposeService"]]
 _POSTGRES_KINDS: Final = ("postgresql", "pg_hba", "pgbouncer", "patronictl", "vip-manager")
@@ -146,7 +146,7 @@ def _read_projects(files: Sequence[FoundFile], managers: Sequence[FoundFile]) ->
     if not files or not managers:
         return {}
     # Imported here, because the module is slow to load.
-    from outlast.plugins._deployment.discovery.compose import read_services
+    from outlast._internal.deployment.discovery.compose import read_services
 
     usual_first = sorted(files, key=lambda file: (len(file.listed.parts), len(file.listed.name)))
     return {file: read_services(file, managers) for file in usual_first}

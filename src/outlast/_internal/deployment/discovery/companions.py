@@ -12,12 +12,12 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from outlast.plugins._deployment.discovery.file_names import is_spare_name
-from outlast.plugins._deployment.discovery.files import FoundFile, as_companion
-from outlast.plugins._deployment.discovery.grouping import shared_depth
-from outlast.plugins._deployment.discovery.loose_cluster import LooseCluster, closest_clusters
-from outlast.plugins._deployment.discovery.serving import best_of
-from outlast.plugins._deployment.discovery.walk import ListedFile
+from outlast._internal.deployment.discovery.file_names import is_spare_name
+from outlast._internal.deployment.discovery.files import FoundFile, as_companion
+from outlast._internal.deployment.discovery.grouping import shared_depth
+from outlast._internal.deployment.discovery.loose_cluster import LooseCluster, closest_clusters
+from outlast._internal.deployment.discovery.serving import best_of
+from outlast._internal.deployment.discovery.walk import ListedFile
 
 _BY_CONVENTION: Final = re.compile(
     r"(.*/)?(\.?(pgpass|pcppass|pgpoolkey)|pg_ident\.conf|pg_ctl\.conf|start\.conf|pgbackrest\.conf|userlist\.txt"

@@ -10,17 +10,17 @@ from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 from typing import Final
 
-from outlast.config.importers.base import is_secret
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.discovery.files import FoundFile
-from outlast.plugins._deployment.discovery.kinds import MANAGER_KINDS, STORE_KINDS
-from outlast.plugins._deployment.discovery.walk import ListedFile
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins.compose.importer.compose_files import load_project
-from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.long_form import Tree, as_list, as_mapping
-from outlast.plugins.compose.importer.purpose import SERVER, Classified, classify
-from outlast.plugins.compose.importer.variables import Text
+from outlast._internal.base.config.importers.base import is_secret
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.compose.compose_files import load_project
+from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.long_form import Tree, as_list, as_mapping
+from outlast._internal.deployment.compose.purpose import SERVER, Classified, classify
+from outlast._internal.deployment.compose.variables import Text
+from outlast._internal.deployment.discovery.files import FoundFile
+from outlast._internal.deployment.discovery.kinds import MANAGER_KINDS, STORE_KINDS
+from outlast._internal.deployment.discovery.walk import ListedFile
+from outlast._internal.deployment.formats.settings import FileSetting
 
 _SUPPORTING: Final = ("haproxy", "pgbouncer", *STORE_KINDS)
 _PROGRAM: Final = re.compile("|".join((*MANAGER_KINDS, *_SUPPORTING)), re.IGNORECASE)

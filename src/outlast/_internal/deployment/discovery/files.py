@@ -15,15 +15,15 @@ from functools import cached_property
 from pathlib import Path
 from typing import Final
 
-from outlast.config.document import BYTES_MAX
-from outlast.config.formats.text import decode
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.commands import code_of
-from outlast.plugins._deployment.discovery import file_names
-from outlast.plugins._deployment.discovery.kinds import has_keyword, is_only_yaml, is_unrendered, kind_of
-from outlast.plugins._deployment.discovery.walk import ListedFile
-from outlast.plugins._deployment.hosts import HostFile
+from outlast._internal.base.config.document import BYTES_MAX
+from outlast._internal.base.config.formats.text import decode
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.discovery import file_names
+from outlast._internal.deployment.discovery.kinds import has_keyword, is_only_yaml, is_unrendered, kind_of
+from outlast._internal.deployment.discovery.walk import ListedFile
+from outlast._internal.deployment.hosts import HostFile
 
 RECOGNISED_MAX: Final = 2000
 TOO_LARGE: Final = f"it is larger than {BYTES_MAX >> 10} KiB, the limit for a configuration file"

@@ -14,10 +14,10 @@ from dataclasses import replace
 from pathlib import PurePath
 from typing import Final
 
-from outlast.plugins._deployment.discovery.files import FoundFile, read_whole
-from outlast.plugins._deployment.discovery.kinds import PATRONI_FRAGMENT, kind_of, top_keys
-from outlast.plugins._deployment.discovery.walk import ListedFile
-from outlast.plugins._deployment.formats.patroni import DCS_SECTIONS
+from outlast._internal.deployment.discovery.files import FoundFile, read_whole
+from outlast._internal.deployment.discovery.kinds import PATRONI_FRAGMENT, kind_of, top_keys
+from outlast._internal.deployment.discovery.walk import ListedFile
+from outlast._internal.deployment.formats.patroni import DCS_SECTIONS
 
 _FRAGMENTS_MAX: Final = 50
 _NUMBERED: Final = re.compile(r"\d+[-_]")

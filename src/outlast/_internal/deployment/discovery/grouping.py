@@ -14,8 +14,8 @@ from difflib import SequenceMatcher
 from itertools import combinations, product
 from typing import Final
 
-from outlast.plugins._deployment.discovery.file_names import are_usual_directories, without_numbers, words_in
-from outlast.plugins._deployment.discovery.members import ClusterKey, ClusterMember
+from outlast._internal.deployment.discovery.file_names import are_usual_directories, without_numbers, words_in
+from outlast._internal.deployment.discovery.members import ClusterKey, ClusterMember
 
 Group = list[ClusterMember]
 _TYPO_CHARACTERS_MAX: Final = 2

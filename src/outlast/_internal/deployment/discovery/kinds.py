@@ -9,8 +9,8 @@ import json
 import re
 from typing import Final
 
-from outlast.config.formats.templates import placeholder_in
-from outlast.plugins._deployment.discovery.file_names import kind_by_name
+from outlast._internal.base.config.formats.templates import placeholder_in
+from outlast._internal.deployment.discovery.file_names import kind_by_name
 
 MANAGER_KINDS: Final = ("patroni", "repmgr", "pgpool")
 STORE_KINDS: Final = ("etcd", "consul", "zookeeper")

@@ -6,13 +6,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from outlast.plugins._deployment.discovery.file_names import are_usual_directories, environments_in, words_in
-from outlast.plugins._deployment.discovery.files import FoundFile
-from outlast.plugins._deployment.discovery.grouping import Group, is_certain_group, shared_depth
-from outlast.plugins._deployment.discovery.kinds import PATRONI_FRAGMENT
-from outlast.plugins._deployment.discovery.serving import best_of
-from outlast.plugins._deployment.discovery.walk import ListedFile
-from outlast.plugins._deployment.formats.settings import FileSetting
+from outlast._internal.deployment.discovery.file_names import are_usual_directories, environments_in, words_in
+from outlast._internal.deployment.discovery.files import FoundFile
+from outlast._internal.deployment.discovery.grouping import Group, is_certain_group, shared_depth
+from outlast._internal.deployment.discovery.kinds import PATRONI_FRAGMENT
+from outlast._internal.deployment.discovery.serving import best_of
+from outlast._internal.deployment.discovery.walk import ListedFile
+from outlast._internal.deployment.formats.settings import FileSetting
 
 
 @dataclass(eq=False)

@@ -8,16 +8,16 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Final, NamedTuple
 
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.discovery.file_names import without_numbers
-from outlast.plugins._deployment.discovery.files import FoundFile
-from outlast.plugins._deployment.formats.addresses import WILDCARDS, host_and_port, machine_of
-from outlast.plugins._deployment.formats.conf import conf_values
-from outlast.plugins._deployment.formats.patroni import read_local_settings, variable_settings
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.formats.values import connection_options, words_of
-from outlast.plugins._deployment.releases import version_in
-from outlast.plugins._deployment.settings import dig
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.file_names import without_numbers
+from outlast._internal.deployment.discovery.files import FoundFile
+from outlast._internal.deployment.formats.addresses import WILDCARDS, host_and_port, machine_of
+from outlast._internal.deployment.formats.conf import conf_values
+from outlast._internal.deployment.formats.patroni import read_local_settings, variable_settings
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.formats.values import connection_options, words_of
+from outlast._internal.deployment.releases import version_in
+from outlast._internal.deployment.settings import dig
 
 _STORE_SECTIONS: Final = {
     "consul": "consul",

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.plugins._deployment.discovery.members import ClusterMember
+from outlast._internal.deployment.discovery.members import ClusterMember
 
 _TYPEABLE: Final = re.compile(r"\w[\w.-]{0,62}", re.ASCII)
 

@@ -7,15 +7,15 @@ from dataclasses import replace
 from functools import lru_cache
 from typing import Final, TypeVar
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.discovery.files import FoundFile
-from outlast.plugins._deployment.discovery.grouping import Group
-from outlast.plugins._deployment.discovery.kinds import STORE_KINDS
-from outlast.plugins._deployment.discovery.members import remote_hosts
-from outlast.plugins._deployment.formats.haproxy.parser import parse
-from outlast.plugins._deployment.formats.haproxy.sections import Section
-from outlast.plugins._deployment.model.addresses import AddressBook
-from outlast.plugins._deployment.model.haproxy_cluster import ClusterEndpoints, NodeEndpoint
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.discovery.files import FoundFile
+from outlast._internal.deployment.discovery.grouping import Group
+from outlast._internal.deployment.discovery.kinds import STORE_KINDS
+from outlast._internal.deployment.discovery.members import remote_hosts
+from outlast._internal.deployment.formats.haproxy.parser import parse
+from outlast._internal.deployment.formats.haproxy.sections import Section
+from outlast._internal.deployment.model.addresses import AddressBook
+from outlast._internal.deployment.model.haproxy_cluster import ClusterEndpoints, NodeEndpoint
 
 SERVING_KINDS: Final = ("haproxy", "pgbouncer", "pgpool", *STORE_KINDS)
 _Item = TypeVar("_Item")

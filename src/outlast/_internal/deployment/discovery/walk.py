@@ -15,8 +15,8 @@ from functools import cached_property
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.discovery.file_names import is_spare_directory
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.file_names import is_spare_directory
 
 ENTRIES_MAX: Final = 200_000
 _HOSTS_BYTES_MAX: Final = 1 << 16

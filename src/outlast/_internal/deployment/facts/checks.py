@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from outlast.plugins._deployment.facts import drift
-from outlast.plugins._deployment.facts.model import WITHOUT_RELOAD, ObservedHost, RoleSetting, ServerFact
-from outlast.plugins._deployment.facts.problem import FactProblem
+from outlast._internal.deployment.facts import drift
+from outlast._internal.deployment.facts.model import WITHOUT_RELOAD, ObservedHost, RoleSetting, ServerFact
+from outlast._internal.deployment.facts.problem import FactProblem
 
 MANAGERS: Final = ("patroni", "repmgrd", "pgpool")
 FREE_BYTES_MIN: Final = 64 << 20

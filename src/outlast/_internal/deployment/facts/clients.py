@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Mapping
 from typing import Any, Final
 
-from outlast.plugins._deployment.facts.services import LiveHost, LiveService
+from outlast._internal.deployment.facts.services import LiveHost, LiveService
 
 HTTP_GET: Final = r"""
 get() {  # URL CERTIFICATE KEY [BODY]; the server is the host's own, so its certificate is not verified

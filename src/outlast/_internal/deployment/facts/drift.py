@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import product
 
-from outlast.plugins._deployment.facts.model import (
+from outlast._internal.deployment.facts.model import (
     LOCAL_SOCKET,
     HbaFact,
     ObservedHost,
@@ -18,9 +18,9 @@ from outlast.plugins._deployment.facts.model import (
     ServerFact,
     SessionFact,
 )
-from outlast.plugins._deployment.facts.problem import FactProblem
-from outlast.plugins._deployment.formats.hba import REPLICATION, HbaRule, as_network
-from outlast.plugins.postgres.servers._standby_names import standby_names
+from outlast._internal.deployment.facts.problem import FactProblem
+from outlast._internal.deployment.formats.hba import REPLICATION, HbaRule, as_network
+from outlast._internal.deployment.formats.standby_names import standby_names
 
 
 def problems_of(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:

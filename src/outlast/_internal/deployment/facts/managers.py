@@ -7,18 +7,18 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final, Literal
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.facts.clients import HTTP_GET, parsed, patroni_login, psql
-from outlast.plugins._deployment.facts.model import ManagerFact, QuorumFact
-from outlast.plugins._deployment.facts.services import LiveHost, LiveService
-from outlast.plugins._deployment.formats.etcd import SWITCHES, is_configuration_file, variable_name
-from outlast.plugins._deployment.formats.options import parse_flags
-from outlast.plugins._deployment.formats.values import connection_options
-from outlast.plugins._deployment.model.etcd import member_in
-from outlast.plugins._deployment.model.patroni_dynamic import PatroniDynamicConfig
-from outlast.plugins._deployment.patroni_values import tag_barring_promotion
-from outlast.plugins._deployment.remote import printable
-from outlast.plugins._deployment.settings import dig
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.facts.clients import HTTP_GET, parsed, patroni_login, psql
+from outlast._internal.deployment.facts.model import ManagerFact, QuorumFact
+from outlast._internal.deployment.facts.services import LiveHost, LiveService
+from outlast._internal.deployment.formats.etcd import SWITCHES, is_configuration_file, variable_name
+from outlast._internal.deployment.formats.options import parse_flags
+from outlast._internal.deployment.formats.values import connection_options
+from outlast._internal.deployment.model.etcd import member_in
+from outlast._internal.deployment.model.patroni_dynamic import PatroniDynamicConfig
+from outlast._internal.deployment.patroni_values import tag_barring_promotion
+from outlast._internal.deployment.remote import printable
+from outlast._internal.deployment.settings import dig
 
 _PATRONI: Final = r"""
 for page in patroni cluster config; do record page $page; get "$1/$page" "$2" "$3"; done

@@ -11,7 +11,7 @@ from typing import Final, Literal
 
 from pydantic import TypeAdapter, ValidationError
 
-from outlast.errors import ConfigError
+from outlast._internal.base.errors import ConfigError
 
 FACTS_FILE: Final = "facts.json"
 VERSION: Final = 1

@@ -7,19 +7,19 @@ from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import IPv4Address, IPv4Interface
 from typing import Any, Final
 
-from outlast._secrets import redacted
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.commands import code_of
-from outlast.plugins._deployment.facts.clients import psql
-from outlast.plugins._deployment.facts.managers import PeerLogin, etcd_option
-from outlast.plugins._deployment.facts.model import ConnectionFact, ListenerFact, LoginFact
-from outlast.plugins._deployment.facts.services import LiveHost, LiveService
-from outlast.plugins._deployment.formats.addresses import host_and_port
-from outlast.plugins._deployment.formats.etcd import parse_peers
-from outlast.plugins._deployment.model.conf_files import settings_from
-from outlast.plugins._deployment.model.pgpool import PgpoolInstance
-from outlast.plugins._deployment.model.zookeeper import server_in
-from outlast.plugins._deployment.remote import ask, printable
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.secrets import redacted
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.facts.clients import psql
+from outlast._internal.deployment.facts.managers import PeerLogin, etcd_option
+from outlast._internal.deployment.facts.model import ConnectionFact, ListenerFact, LoginFact
+from outlast._internal.deployment.facts.services import LiveHost, LiveService
+from outlast._internal.deployment.formats.addresses import host_and_port
+from outlast._internal.deployment.formats.etcd import parse_peers
+from outlast._internal.deployment.model.conf_files import settings_from
+from outlast._internal.deployment.model.pgpool import PgpoolInstance
+from outlast._internal.deployment.model.zookeeper import server_in
+from outlast._internal.deployment.remote import ask, printable
 
 _CONNECT: Final = r"""
 command -v bash >/dev/null && command -v timeout >/dev/null || { record fact unable; set --; }

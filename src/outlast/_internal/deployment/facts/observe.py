@@ -10,15 +10,15 @@ from datetime import UTC, datetime
 from itertools import combinations
 from typing import Final, TypeVar
 
-from outlast.errors import ConfigError, OutlastError
-from outlast.hosts.attached.transport import MachineAccess
-from outlast.plugins._deployment.facts import managers, network, permissions, proxies
-from outlast.plugins._deployment.facts.model import WITHOUT_RELOAD, ClusterFacts
-from outlast.plugins._deployment.facts.pooler_users import compare_pooler_users
-from outlast.plugins._deployment.facts.server import ServerSession
-from outlast.plugins._deployment.facts.services import HOST_NAME, LiveHost, LiveService, survey
-from outlast.plugins._deployment.remote import printable
-from outlast.plugins._deployment.settings import auth_function_name
+from outlast._internal.base.errors import ConfigError, OutlastError
+from outlast._internal.deployment.facts import managers, network, permissions, proxies
+from outlast._internal.deployment.facts.model import WITHOUT_RELOAD, ClusterFacts
+from outlast._internal.deployment.facts.pooler_users import compare_pooler_users
+from outlast._internal.deployment.facts.server import ServerSession
+from outlast._internal.deployment.facts.services import HOST_NAME, LiveHost, LiveService, survey
+from outlast._internal.deployment.remote import printable
+from outlast._internal.deployment.settings import auth_function_name
+from outlast._internal.lab.hosts.attached.transport import MachineAccess
 
 T = TypeVar("T")
 _STATUS: Final = {

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import Any, Final
 
-from outlast.plugins._deployment.commands import (
+from outlast._internal.deployment.commands import (
     ProgramCall,
     code_of,
     command_lines,
@@ -22,11 +22,11 @@ from outlast.plugins._deployment.commands import (
     with_constants,
     written_files,
 )
-from outlast.plugins._deployment.facts.model import PermissionFact, WatchdogFact
-from outlast.plugins._deployment.facts.services import LiveHost, LiveService
-from outlast.plugins._deployment.facts.sudo import sudo_problems
-from outlast.plugins._deployment.model.patroni_dynamic import PatroniDynamicConfig
-from outlast.plugins._deployment.remote import ask, printable
+from outlast._internal.deployment.facts.model import PermissionFact, WatchdogFact
+from outlast._internal.deployment.facts.services import LiveHost, LiveService
+from outlast._internal.deployment.facts.sudo import sudo_problems
+from outlast._internal.deployment.model.patroni_dynamic import PatroniDynamicConfig
+from outlast._internal.deployment.remote import ask, printable
 
 SCRIPT_DEPTH_MAX: Final = 4
 _USUAL_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

@@ -14,9 +14,9 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.plugins._deployment.facts.services import LiveHost, LiveService
-from outlast.plugins._deployment.formats.pgbouncer import auth_file_entries, secret_form
-from outlast.plugins._deployment.remote import printable
+from outlast._internal.deployment.facts.services import LiveHost, LiveService
+from outlast._internal.deployment.formats.pgbouncer import auth_file_entries, secret_form
+from outlast._internal.deployment.remote import printable
 
 _MD5: Final = re.compile("md5[0-9a-f]{32}")
 _SCRAM: Final = re.compile(r"SCRAM-SHA-256\$([1-9]\d{0,5}):([\w+/]+=*)\$([\w+/]+=*):\S+")

@@ -8,13 +8,13 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 
-from outlast.plugins._deployment.commands import code_of
-from outlast.plugins._deployment.facts.clients import psql
-from outlast.plugins._deployment.facts.model import DisabledRoute, PooledServer, ProxyTarget
-from outlast.plugins._deployment.facts.services import LiveHost, LiveService
-from outlast.plugins._deployment.formats.haproxy.sections import WRITE
-from outlast.plugins._deployment.model.pgbouncer import PgbouncerConfig
-from outlast.plugins._deployment.remote import printable
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.facts.clients import psql
+from outlast._internal.deployment.facts.model import DisabledRoute, PooledServer, ProxyTarget
+from outlast._internal.deployment.facts.services import LiveHost, LiveService
+from outlast._internal.deployment.formats.haproxy.sections import WRITE
+from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig
+from outlast._internal.deployment.remote import printable
 
 _SHOW_STAT: Final = r"""
 record fact table

@@ -10,11 +10,11 @@ from typing import Final
 
 from pydantic import TypeAdapter, ValidationError
 
-from outlast.plugins._deployment.facts.archiver import STALLED_FILE
-from outlast.plugins._deployment.facts.clients import parsed, patroni_login, psql
-from outlast.plugins._deployment.facts.model import LOCAL_SOCKET, AuthFunction, ServerFact
-from outlast.plugins._deployment.facts.services import LiveHost, LiveService
-from outlast.plugins._deployment.remote import printable
+from outlast._internal.deployment.facts.archiver import STALLED_FILE
+from outlast._internal.deployment.facts.clients import parsed, patroni_login, psql
+from outlast._internal.deployment.facts.model import LOCAL_SOCKET, AuthFunction, ServerFact
+from outlast._internal.deployment.facts.services import LiveHost, LiveService
+from outlast._internal.deployment.remote import printable
 
 _POSITION: Final = "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END"
 # role_settings omits names with a dot, because they belong to an extension or an application and can hold

@@ -11,26 +11,26 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError, HostError
-from outlast.hosts.attached.transport import MachineAccess
-from outlast.plugins._deployment.facts.model import (
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.deployment.facts.model import (
     ListenerFact,
     ObservedHost,
     ProcessFact,
     UnitFact,
     UnitState,
 )
-from outlast.plugins._deployment.formats.conf import parse_conf
-from outlast.plugins._deployment.formats.haproxy.conditions import HaproxyEnvironment
-from outlast.plugins._deployment.formats.haproxy.parser import config_arguments, loaded_files, parse
-from outlast.plugins._deployment.formats.haproxy.sections import Section
-from outlast.plugins._deployment.formats.patroni import read_local_settings, variable_settings
-from outlast.plugins._deployment.formats.yaml import read_yaml
-from outlast.plugins._deployment.model.keepalived import KeepalivedConfig, keepalived_in
-from outlast.plugins._deployment.model.patroni_local import PatroniLocalConfig
-from outlast.plugins._deployment.model.pgbouncer import PgbouncerConfig, pgbouncer_in
-from outlast.plugins._deployment.remote import Records, ask, printable
+from outlast._internal.deployment.formats.conf import parse_conf
+from outlast._internal.deployment.formats.haproxy.conditions import HaproxyEnvironment
+from outlast._internal.deployment.formats.haproxy.parser import config_arguments, loaded_files, parse
+from outlast._internal.deployment.formats.haproxy.sections import Section
+from outlast._internal.deployment.formats.patroni import read_local_settings, variable_settings
+from outlast._internal.deployment.formats.yaml import read_yaml
+from outlast._internal.deployment.model.keepalived import KeepalivedConfig, keepalived_in
+from outlast._internal.deployment.model.patroni_local import PatroniLocalConfig
+from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig, pgbouncer_in
+from outlast._internal.deployment.remote import Records, ask, printable
+from outlast._internal.lab.hosts.attached.transport import MachineAccess
 
 HOST_NAME: Final = r"[A-Za-z0-9][A-Za-z0-9_.-]{0,252}"
 _PROGRAMS: Final = {

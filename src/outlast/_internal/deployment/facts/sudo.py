@@ -9,9 +9,9 @@ from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
 from typing import Final
 
-from outlast.plugins._deployment.commands import ProgramCall
-from outlast.plugins._deployment.facts.services import LiveHost, LiveService
-from outlast.plugins._deployment.remote import ask
+from outlast._internal.deployment.commands import ProgramCall
+from outlast._internal.deployment.facts.services import LiveHost, LiveService
+from outlast._internal.deployment.remote import ask
 
 # Root runs this script to list the sudo rules of the service's user. If the service's user ran `sudo -l` and had no
 # rules, sudo could log a security incident.

@@ -15,9 +15,9 @@ from typing import Final
 
 from pydantic import JsonValue, TypeAdapter
 
-from outlast.config.document import dotted, kind_of
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import At, Source, shown
+from outlast._internal.base.config.document import dotted, kind_of
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import At, Source, shown
 
 HOSTS_MAX: Final = 1000
 """The most hosts that one pattern, such as ``db[01:20]``, may expand to."""

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
-from outlast.config.formats.text import without_comment
-from outlast.text_encoding import detect_encoding
+from outlast._internal.base.config.formats.text import without_comment
+from outlast._internal.base.text_encoding import detect_encoding
 
 _BAD_BYTE: Final = re.compile("[\udc80-\udcff]")
 _LONE_CR: Final = re.compile(r"\r[^\r\n]")

@@ -11,17 +11,17 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.options import (
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.options import (
     OptionStatement,
     parse_flags,
     statements_in,
     with_statements,
     without_shell,
 )
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.formats.units import split
-from outlast.plugins._deployment.formats.yaml import read_yaml
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.units import split
+from outlast._internal.deployment.formats.yaml import read_yaml
 
 SWITCHES: Final = ("force-new-cluster", "unsafe-no-fsync", "enable-v2")
 TYPICAL_OPTIONS: Final = (

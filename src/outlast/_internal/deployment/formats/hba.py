@@ -13,8 +13,8 @@ from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 from typing import Final, NamedTuple
 
-from outlast.config.importers.base import shown
-from outlast.plugins._deployment.formats.conf import INCLUDES
+from outlast._internal.base.config.importers.base import shown
+from outlast._internal.deployment.formats.conf import INCLUDES
 
 REPLICATION: Final = "replication"
 """The keyword in the database field that stands for a physical replication connection."""

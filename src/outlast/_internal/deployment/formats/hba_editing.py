@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins._deployment.formats.hba import HbaRule, parse_rule
-from outlast.plugins._deployment.formats.settings import Edit, FileSetting
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.formats.hba import HbaRule, parse_rule
+from outlast._internal.deployment.formats.settings import Edit, FileSetting
 
 
 def insert_rule(before: FileSetting, rule: HbaRule) -> Edit:

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 from typing import Final
 
-from outlast.config.importers.base import Source
+from outlast._internal.base.config.importers.base import Source
 
 _LINE_MAX: Final = 1024
 """The size of keepalived's line buffer, in characters. It also limits the expansion of a definition."""

@@ -16,11 +16,11 @@ from typing import Any, Final
 import yaml  # type: ignore[import-untyped]  # comes with Patroni
 from pydantic import JsonValue
 
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins._deployment.formats.yaml_editing import with_values
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.formats.yaml_editing import with_values
 
 MANIFEST_BYTES_MAX: Final = 64 << 20
 """The size limit for a manifest, in bytes. It is large because a rendered chart's CRDs take several megabytes."""

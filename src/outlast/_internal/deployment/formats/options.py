@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.plugins._deployment.formats.units import split
+from outlast._internal.deployment.formats.units import split
 
 _FLAG: Final = re.compile(r"--?([a-z][\w-]*)(?:=(.*))?", re.DOTALL)
 _VALUE: Final = (

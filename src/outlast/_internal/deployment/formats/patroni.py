@@ -11,11 +11,11 @@ from contextlib import suppress
 from functools import reduce
 from typing import Any, Final, Literal
 
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.formats.yaml import read_yaml, settings_of
-from outlast.plugins._deployment.patroni_values import parse_int as parse_int
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.yaml import read_yaml, settings_of
+from outlast._internal.deployment.patroni_values import parse_int as parse_int
 
 DCS_SECTIONS: Final = ("consul", "etcd", "etcd3", "exhibitor", "kubernetes", "raft", "zookeeper")
 """The sections that can configure a DCS. Patroni uses the first of these that its configuration has."""

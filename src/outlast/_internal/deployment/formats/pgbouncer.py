@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-from outlast.config.importers.base import Source
+from outlast._internal.base.config.importers.base import Source
 
 GENERAL: Final = "pgbouncer"
 """The name of the section that holds PgBouncer's general settings."""

@@ -7,10 +7,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.conf import with_assignment
-from outlast.plugins._deployment.formats.manifests import resources_in, with_resource_values
-from outlast.plugins._deployment.formats.yaml_editing import with_values
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.conf import with_assignment
+from outlast._internal.deployment.formats.manifests import resources_in, with_resource_values
+from outlast._internal.deployment.formats.yaml_editing import with_values
 
 Edit = Callable[[str], str]
 """A function that takes a file's text and returns the corrected text. It may raise NotEditableError."""

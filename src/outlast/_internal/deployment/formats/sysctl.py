@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.settings import FileSetting
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.settings import FileSetting
 
 
 def kernel_settings(sources: Iterable[Source]) -> dict[str, FileSetting]:

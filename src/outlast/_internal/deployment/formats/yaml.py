@@ -13,11 +13,11 @@ from typing import Any, Final
 
 import yaml  # type: ignore[import-untyped]  # comes with Patroni
 
-from outlast.config.formats._syntax_errors import syntax_error
-from outlast.config.formats.base import TOO_LARGE, TOO_MANY, VALUES_MAX, Path, ReadError
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.base.config.formats.base import TOO_LARGE, TOO_MANY, VALUES_MAX, Path, ReadError
+from outlast._internal.base.config.formats.syntax_errors import syntax_error
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
 
 _MERGE_TAG: Final = "tag:yaml.org,2002:merge"
 _INTEGER_BITS_MAX: Final = 4096

@@ -24,8 +24,8 @@ from ruamel.yaml.events import (
     ScalarEvent,
 )
 
-from outlast.config.formats.base import Path
-from outlast.plugins._deployment.formats.errors import NotEditableError
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.deployment.formats.errors import NotEditableError
 
 _PLAIN: Final = re.compile(r"[A-Za-z_/][\w./=-]*|\d+[A-Za-z]{1,3}")
 _NOT_TEXT: Final = ("on", "off", "yes", "no", "y", "n", "true", "false", "null")

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.settings import FileSetting
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.settings import FileSetting
 
 _PROPERTY: Final = re.compile(
     r"^[ \t]*+(?:[#!].*|(?P<key>[^\s=:]+)[ \t]*+[=:]?[ \t]*+(?P<value>(?>(?:[^\\\n]|\\[\s\S])*)))",

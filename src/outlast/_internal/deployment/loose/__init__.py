@@ -12,20 +12,29 @@ from ipaddress import IPv4Interface
 from pathlib import PurePosixPath
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.plugins._deployment import repmgrd_script
-from outlast.plugins._deployment.commands import code_of
-from outlast.plugins._deployment.discovery.loose_cluster import LooseCluster
-from outlast.plugins._deployment.formats.host_names import addresses_by_name
-from outlast.plugins._deployment.hosts import CLIENT, VERSIONS_FILE, Stack, StackHost
-from outlast.plugins._stack.first_boot import supply_first_boots
-from outlast.plugins._stack.loose.containers import place_containers
-from outlast.plugins._stack.loose.files import LooseFile, gather
-from outlast.plugins._stack.loose.patroni import place_patroni
-from outlast.plugins._stack.loose.proxies import backends, learn_addresses, place_pgpool_files, place_proxies
-from outlast.plugins._stack.loose.servers import place_backends, place_repmgr
-from outlast.plugins._stack.loose.site import LooseSite
-from outlast.plugins._stack.versions.listing import is_version_listing, note_unlisted_patroni, read_versions
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment import repmgrd_script
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.discovery.loose_cluster import LooseCluster
+from outlast._internal.deployment.formats.host_names import addresses_by_name
+from outlast._internal.deployment.hosts import CLIENT, VERSIONS_FILE, Stack, StackHost
+from outlast._internal.deployment.loose.containers import place_containers
+from outlast._internal.deployment.loose.files import LooseFile, gather
+from outlast._internal.deployment.loose.patroni import place_patroni
+from outlast._internal.deployment.loose.proxies import (
+    backends,
+    learn_addresses,
+    place_pgpool_files,
+    place_proxies,
+)
+from outlast._internal.deployment.loose.servers import place_backends, place_repmgr
+from outlast._internal.deployment.loose.site import LooseSite
+from outlast._internal.deployment.stack.first_boot import supply_first_boots
+from outlast._internal.deployment.stack.version_listing import (
+    is_version_listing,
+    note_unlisted_patroni,
+    read_versions,
+)
 
 _MANAGERS: Final = {"patroni": place_patroni, "repmgr": place_repmgr, "pgpool": place_backends}
 

@@ -11,21 +11,21 @@ from pathlib import Path
 from shlex import join, quote
 from typing import Final
 
-from outlast.plugins._deployment.commands import code_of
-from outlast.plugins._deployment.discovery.compose import with_implied_build
-from outlast.plugins._deployment.formats.addresses import ADDRESS, DOCKER_DNS
-from outlast.plugins._deployment.formats.units import split
-from outlast.plugins._deployment.formats.values import words_of
-from outlast.plugins._deployment.hosts import HostFile, PlacementLimitError, StackHost
-from outlast.plugins._stack.loose.files import TRANSLATE, LooseFile
-from outlast.plugins._stack.loose.site import LooseSite, enable
-from outlast.plugins._stack.loose.stores import supply_store
-from outlast.plugins.compose.importer._images import IMAGE_DIRECTORY, VERSION_IN_PACKAGE, VERSION_IN_TAG
-from outlast.plugins.compose.importer.compose_files import load_project
-from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.long_form import Tree, as_list, as_mapping
-from outlast.plugins.compose.importer.purpose import SERVER, Classified, classify
-from outlast.plugins.compose.importer.variables import real_passwords
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.compose.compose_files import load_project
+from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.images import IMAGE_DIRECTORY, VERSION_IN_PACKAGE, VERSION_IN_TAG
+from outlast._internal.deployment.compose.long_form import Tree, as_list, as_mapping
+from outlast._internal.deployment.compose.purpose import SERVER, Classified, classify
+from outlast._internal.deployment.compose.variables import real_passwords
+from outlast._internal.deployment.discovery.compose import with_implied_build
+from outlast._internal.deployment.formats.addresses import ADDRESS, DOCKER_DNS
+from outlast._internal.deployment.formats.units import split
+from outlast._internal.deployment.formats.values import words_of
+from outlast._internal.deployment.hosts import HostFile, PlacementLimitError, StackHost
+from outlast._internal.deployment.loose.files import TRANSLATE, LooseFile
+from outlast._internal.deployment.loose.site import LooseSite, enable
+from outlast._internal.deployment.loose.stores import supply_store
 
 _START: Final = "/etc/outlast/container.sh"
 _VARIABLES: Final = "/etc/outlast/container.env"

@@ -10,23 +10,23 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.config.importers.base import Source
-from outlast.config.snapshot import ACTIVE_SNAPSHOT
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.commands import code_of
-from outlast.plugins._deployment.discovery.files import TOO_LARGE, content_problem
-from outlast.plugins._deployment.discovery.loose_cluster import LooseCluster
-from outlast.plugins._deployment.formats.patroni import read_local_settings, variable_settings
-from outlast.plugins._deployment.formats.units import Unit, environment_file, load_unit
-from outlast.plugins._deployment.formats.yaml import read_yaml
-from outlast.plugins._deployment.hosts import HostFile, PlacementLimitError, Stack, StackHost
-from outlast.plugins._deployment.model.conf_files import settings_from
-from outlast.plugins._deployment.model.patroni_local import PatroniLocalConfig
-from outlast.plugins._deployment.model.pgpool import PgpoolInstance
-from outlast.plugins._deployment.model.repmgr import RepmgrNode
-from outlast.plugins._deployment.services import HostService, services_of
-from outlast.plugins._stack.directory import BYTES_MAX, read_file
-from outlast.plugins._stack.patches import created_files
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.config.snapshot import ACTIVE_SNAPSHOT
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.discovery.files import TOO_LARGE, content_problem
+from outlast._internal.deployment.discovery.loose_cluster import LooseCluster
+from outlast._internal.deployment.formats.patroni import read_local_settings, variable_settings
+from outlast._internal.deployment.formats.units import Unit, environment_file, load_unit
+from outlast._internal.deployment.formats.yaml import read_yaml
+from outlast._internal.deployment.hosts import HostFile, PlacementLimitError, Stack, StackHost
+from outlast._internal.deployment.model.conf_files import settings_from
+from outlast._internal.deployment.model.patroni_local import PatroniLocalConfig
+from outlast._internal.deployment.model.pgpool import PgpoolInstance
+from outlast._internal.deployment.model.repmgr import RepmgrNode
+from outlast._internal.deployment.services import HostService, services_of
+from outlast._internal.deployment.stack.directory import BYTES_MAX, read_file
+from outlast._internal.deployment.stack.patches import created_files
 
 PRESET: Final = "/etc/systemd/system-preset/50-outlast.preset"
 TRANSLATE: Final = "'outlast import FILES --out cluster.yaml' translates such files to a cluster file"

@@ -9,15 +9,15 @@ import posixpath
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.formats.haproxy.parser import parse
-from outlast.plugins._deployment.formats.haproxy.sections import OTHER_PORTS, Section, Server
-from outlast.plugins._deployment.model.addresses import AddressBook
-from outlast.plugins._deployment.model.haproxy import BoundPort, bound_ports
-from outlast.plugins._deployment.model.haproxy_cluster import ClusterEndpoints, NodeEndpoint
-from outlast.plugins._deployment.model.patroni_addresses import PatroniAddress
-from outlast.plugins._deployment.services import haproxy_arguments, services_of
-from outlast.plugins._stack.loose.files import LooseFile
-from outlast.plugins._stack.loose.site import LooseSite, extend_unit
+from outlast._internal.deployment.formats.haproxy.parser import parse
+from outlast._internal.deployment.formats.haproxy.sections import OTHER_PORTS, Section, Server
+from outlast._internal.deployment.loose.files import LooseFile
+from outlast._internal.deployment.loose.site import LooseSite, extend_unit
+from outlast._internal.deployment.model.addresses import AddressBook
+from outlast._internal.deployment.model.haproxy import BoundPort, bound_ports
+from outlast._internal.deployment.model.haproxy_cluster import ClusterEndpoints, NodeEndpoint
+from outlast._internal.deployment.model.patroni_addresses import PatroniAddress
+from outlast._internal.deployment.services import haproxy_arguments, services_of
 
 _PART: Final = "haproxy part"
 """The `LooseFile.kind` of a file in a directory such as conf.d, beside HAProxy's main file."""

@@ -8,22 +8,22 @@ from dataclasses import replace
 from pathlib import PurePosixPath
 from typing import Final
 
-from outlast.plugins._deployment.discovery.kinds import PATRONI_FRAGMENT
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins._deployment.formats.settings import FileSettings
-from outlast.plugins._deployment.formats.units import load_unit
-from outlast.plugins._deployment.formats.yaml import read_yaml
-from outlast.plugins._deployment.formats.yaml_editing import with_values
-from outlast.plugins._deployment.hosts import StackHost
-from outlast.plugins._deployment.model.patroni import founding_seed
-from outlast.plugins._deployment.model.patroni_dynamic import PatroniDynamicConfig
-from outlast.plugins._deployment.model.patroni_local import PatroniLocalConfig
-from outlast.plugins._deployment.model.servers import SEED_DIRECTORY
-from outlast.plugins._stack.loose.files import LooseFile
-from outlast.plugins._stack.loose.proxies import backends
-from outlast.plugins._stack.loose.site import OPEN_RULES, LooseSite, extend_unit, remote, swapped
-from outlast.plugins._stack.loose.stores import hosts_in, members, place_store, store_of
-from outlast.plugins._stack.passwords import RANDOM_PASSWORD
+from outlast._internal.deployment.discovery.kinds import PATRONI_FRAGMENT
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.formats.settings import FileSettings
+from outlast._internal.deployment.formats.units import load_unit
+from outlast._internal.deployment.formats.yaml import read_yaml
+from outlast._internal.deployment.formats.yaml_editing import with_values
+from outlast._internal.deployment.hosts import StackHost
+from outlast._internal.deployment.loose.files import LooseFile
+from outlast._internal.deployment.loose.proxies import backends
+from outlast._internal.deployment.loose.site import OPEN_RULES, LooseSite, extend_unit, remote, swapped
+from outlast._internal.deployment.loose.stores import hosts_in, members, place_store, store_of
+from outlast._internal.deployment.model.patroni import founding_seed
+from outlast._internal.deployment.model.patroni_dynamic import PatroniDynamicConfig
+from outlast._internal.deployment.model.patroni_local import PatroniLocalConfig
+from outlast._internal.deployment.model.servers import SEED_DIRECTORY
+from outlast._internal.deployment.stack.passwords import RANDOM_PASSWORD
 
 _INITDB: Final = "/etc/outlast/initdb.sh"
 _DIRECTORY: Final = "/etc/patroni/patroni.d"

@@ -6,19 +6,19 @@ import re
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from outlast.plugins._deployment.formats.addresses import ADDRESS
-from outlast.plugins._deployment.formats.conf import parse_conf
-from outlast.plugins._deployment.formats.pgbouncer import with_last_general_setting
-from outlast.plugins._deployment.formats.yaml_editing import with_values
-from outlast.plugins._deployment.hosts import StackHost
-from outlast.plugins._deployment.model.keepalived import VrrpInstance, keepalived_in
-from outlast.plugins._deployment.model.pgbouncer import pgbouncer_in
-from outlast.plugins._deployment.services import with_units
-from outlast.plugins._stack.loose.files import LooseFile
-from outlast.plugins._stack.loose.haproxy import mark_parts, place_parts, ports_of, server_lists
-from outlast.plugins._stack.loose.site import LooseSite, remote, swapped
-from outlast.plugins._stack.loose.stores import hosts_in
-from outlast.plugins._stack.passwords import pgpool_logins
+from outlast._internal.deployment.formats.addresses import ADDRESS
+from outlast._internal.deployment.formats.conf import parse_conf
+from outlast._internal.deployment.formats.pgbouncer import with_last_general_setting
+from outlast._internal.deployment.formats.yaml_editing import with_values
+from outlast._internal.deployment.hosts import StackHost
+from outlast._internal.deployment.loose.files import LooseFile
+from outlast._internal.deployment.loose.haproxy import mark_parts, place_parts, ports_of, server_lists
+from outlast._internal.deployment.loose.site import LooseSite, remote, swapped
+from outlast._internal.deployment.loose.stores import hosts_in
+from outlast._internal.deployment.model.keepalived import VrrpInstance, keepalived_in
+from outlast._internal.deployment.model.pgbouncer import pgbouncer_in
+from outlast._internal.deployment.services import with_units
+from outlast._internal.deployment.stack.passwords import pgpool_logins
 
 _DEVICE: Final = r"""(?:^\s*interface:?|\bdev)[ \t]+["']?([A-Za-z0-9][A-Za-z0-9_.-]{0,14})"""
 _POOLERS: Final = ("pgpool", "pgbouncer")

@@ -9,11 +9,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from outlast._private_files import write_private
-from outlast.errors import ConfigError
-from outlast.history._lab_differences import LabDifference
-from outlast.plugins._deployment.hosts import LIVE_SETTINGS, VERSIONS_FILE, HostFile, Stack
-from outlast.plugins._stack.directory import read_file
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.base.private_files import write_private
+from outlast._internal.deployment.hosts import LIVE_SETTINGS, VERSIONS_FILE, HostFile, Stack
+from outlast._internal.deployment.stack.directory import read_file
 
 DIFFERENCES: Final = "differences.jsonl"
 """The name of the saved file that lists how the lab differs from the user's configuration.

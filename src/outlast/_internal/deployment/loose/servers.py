@@ -6,13 +6,13 @@ import re
 from pathlib import Path
 from shlex import join
 
-from outlast.plugins._deployment.formats.conf import parse_conf, with_assignment
-from outlast.plugins._deployment.hosts import FIRST_BOOT, StackHost
-from outlast.plugins._deployment.releases import version_in
-from outlast.plugins._deployment.services import start_by_hand, start_mode
-from outlast.plugins._stack.loose.files import LooseFile
-from outlast.plugins._stack.loose.proxies import backends
-from outlast.plugins._stack.loose.site import OPEN_RULES, LooseSite, remote, swapped
+from outlast._internal.deployment.formats.conf import parse_conf, with_assignment
+from outlast._internal.deployment.hosts import FIRST_BOOT, StackHost
+from outlast._internal.deployment.loose.files import LooseFile
+from outlast._internal.deployment.loose.proxies import backends
+from outlast._internal.deployment.loose.site import OPEN_RULES, LooseSite, remote, swapped
+from outlast._internal.deployment.releases import version_in
+from outlast._internal.deployment.services import start_by_hand, start_mode
 
 
 def place_repmgr(site: LooseSite) -> None:

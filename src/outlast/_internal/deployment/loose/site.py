@@ -14,12 +14,12 @@ from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 from itertools import islice
 from typing import Final, NamedTuple
 
-from outlast.plugins._deployment.commands import significant_lines
-from outlast.plugins._deployment.discovery.kinds import PATRONI_FRAGMENT
-from outlast.plugins._deployment.formats.addresses import ADDRESS, WILDCARDS, in_other_domains, machine_of
-from outlast.plugins._deployment.formats.hba import REPLICATION, HbaRule, embedded_rules, without_rules
-from outlast.plugins._deployment.hosts import CLIENT, HostFile, Stack, StackHost
-from outlast.plugins._stack.loose.files import PRESET, TRANSLATE, LooseFile
+from outlast._internal.deployment.commands import significant_lines
+from outlast._internal.deployment.discovery.kinds import PATRONI_FRAGMENT
+from outlast._internal.deployment.formats.addresses import ADDRESS, WILDCARDS, in_other_domains, machine_of
+from outlast._internal.deployment.formats.hba import REPLICATION, HbaRule, embedded_rules, without_rules
+from outlast._internal.deployment.hosts import CLIENT, HostFile, Stack, StackHost
+from outlast._internal.deployment.loose.files import PRESET, TRANSLATE, LooseFile
 
 HOSTS_MAX: Final = 32
 OPEN_RULES: Final = "local all all trust\nhost all all all md5\nhost replication all all md5\n"

@@ -10,17 +10,17 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.plugins._deployment.formats.addresses import host_and_port, is_address
-from outlast.plugins._deployment.formats.consul import with_texts
-from outlast.plugins._deployment.formats.etcd import is_configuration_file, legible_options, with_options
-from outlast.plugins._deployment.formats.values import words_of
-from outlast.plugins._deployment.hosts import HostFile, StackHost
-from outlast.plugins._deployment.model.consul import agent_in
-from outlast.plugins._deployment.model.etcd import EtcdMember, latest_list, member_in
-from outlast.plugins._deployment.model.patroni_local import DCS_PORTS, DcsEndpoint
-from outlast.plugins._deployment.model.zookeeper import server_in
-from outlast.plugins._stack.loose.files import LooseFile
-from outlast.plugins._stack.loose.site import LooseSite, extend_unit, remote, swapped
+from outlast._internal.deployment.formats.addresses import host_and_port, is_address
+from outlast._internal.deployment.formats.consul import with_texts
+from outlast._internal.deployment.formats.etcd import is_configuration_file, legible_options, with_options
+from outlast._internal.deployment.formats.values import words_of
+from outlast._internal.deployment.hosts import HostFile, StackHost
+from outlast._internal.deployment.loose.files import LooseFile
+from outlast._internal.deployment.loose.site import LooseSite, extend_unit, remote, swapped
+from outlast._internal.deployment.model.consul import agent_in
+from outlast._internal.deployment.model.etcd import EtcdMember, latest_list, member_in
+from outlast._internal.deployment.model.patroni_local import DCS_PORTS, DcsEndpoint
+from outlast._internal.deployment.model.zookeeper import server_in
 
 _PATHS: Final = {
     "etcd": "/etc/default/etcd",

@@ -9,7 +9,7 @@ from functools import cached_property, lru_cache
 from ipaddress import ip_address
 from typing import Final
 
-from outlast.plugins._deployment.formats.addresses import host_and_port, in_other_domains
+from outlast._internal.deployment.formats.addresses import host_and_port, in_other_domains
 
 _NAME: Final = re.compile(r"(?![x\d]+(\.[x\d]+){3}$)[a-z0-9][\w.-]*")
 """Matches a host name in lower case, but not a placeholder such as ``10.0.0.x``."""

@@ -10,13 +10,13 @@ from functools import lru_cache
 from ipaddress import ip_network
 from typing import Final, NamedTuple
 
-from outlast.config.importers.base import is_secret
-from outlast.plugins._deployment.formats.addresses import is_address
-from outlast.plugins._deployment.formats.hba import REPLICATION, HbaRule, hba_lines, parse_rule
-from outlast.plugins._deployment.formats.hba_editing import insert_rule
-from outlast.plugins._deployment.formats.settings import Edit, FileSetting
-from outlast.plugins._deployment.model.addresses import AddressBook, ip_version
-from outlast.plugins._deployment.model.nodes import DatabaseNode
+from outlast._internal.base.config.importers.base import is_secret
+from outlast._internal.deployment.formats.addresses import is_address
+from outlast._internal.deployment.formats.hba import REPLICATION, HbaRule, hba_lines, parse_rule
+from outlast._internal.deployment.formats.hba_editing import insert_rule
+from outlast._internal.deployment.formats.settings import Edit, FileSetting
+from outlast._internal.deployment.model.addresses import AddressBook, ip_version
+from outlast._internal.deployment.model.nodes import DatabaseNode
 
 _PLACEHOLDER: Final = re.compile(r"\$[\w({]|<[\w -]+>|\{[{%A-Za-z]|%\(|@[\w-]+@|__\w+__|%\w+%")
 _PASSWORD_METHODS: Final = ("scram-sha-256", "md5", "password")

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.commands import code_of
-from outlast.plugins._deployment.formats.options import parse_flags, statements_in, without_shell
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.formats.units import Directive, command, load_unit, split
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.formats.options import parse_flags, statements_in, without_shell
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.formats.units import Directive, command, load_unit, split
+from outlast._internal.deployment.services import HostService
 
 
 class ServiceCommand:

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from outlast.plugins._deployment.formats.conf import (
+from outlast._internal.deployment.formats.conf import (
     INCLUDES,
     ConfLine,
     has_placeholder,
     lines_with_includes,
     pgpool_refuses,
 )
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.hosts import StackHost
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.hosts import StackHost
 
 
 def read_settings(host: StackHost, kind: str, main: str, *later: str) -> FileSettings:

@@ -10,12 +10,12 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.consul import read_entries
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.hosts import StackHost
-from outlast.plugins._deployment.model.command_line import ServiceCommand
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.consul import read_entries
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.hosts import StackHost
+from outlast._internal.deployment.model.command_line import ServiceCommand
+from outlast._internal.deployment.services import HostService
 
 _SWITCHES: Final = ("server", "bootstrap", "dev")
 _FLAGS: Final = {

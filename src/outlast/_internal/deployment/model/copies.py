@@ -10,17 +10,17 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from outlast.plugins._deployment.formats.conf_units import as_boolean, as_number
-from outlast.plugins._deployment.formats.haproxy.sections import Line
-from outlast.plugins._deployment.formats.haproxy.words import seconds_of
-from outlast.plugins._deployment.formats.hba import parse_rule
-from outlast.plugins._deployment.formats.keepalived import KeepalivedStatement
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.haproxy import HaproxyConfig, setting_at
-from outlast.plugins._deployment.model.keepalived import PASSWORD_LENGTH
-from outlast.plugins._deployment.model.parameter_types import parameter_types
-from outlast.plugins._deployment.model.pgbouncer import PgbouncerConfig
+from outlast._internal.deployment.formats.conf_units import as_boolean, as_number
+from outlast._internal.deployment.formats.haproxy.sections import Line
+from outlast._internal.deployment.formats.haproxy.words import seconds_of
+from outlast._internal.deployment.formats.hba import parse_rule
+from outlast._internal.deployment.formats.keepalived import KeepalivedStatement
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.haproxy import HaproxyConfig, setting_at
+from outlast._internal.deployment.model.keepalived import PASSWORD_LENGTH
+from outlast._internal.deployment.model.parameter_types import parameter_types
+from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig
 
 _PGPOOL_MILLISECONDS: Final = ("connect_timeout", "delay_threshold_by_time")
 _HAPROXY_INTERVALS: Final = ("inter", "fastinter", "downinter", "agent-inter", "slowstart")

@@ -11,38 +11,38 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.discovery.unreviewable.result import Unreviewable
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.hosts import HostFile, Stack
-from outlast.plugins._deployment.model.addresses import AddressBook
-from outlast.plugins._deployment.model.haproxy import HaproxyConfig, haproxy_of
-from outlast.plugins._deployment.model.haproxy_cluster import ClusterEndpoints, NodeEndpoint
-from outlast.plugins._deployment.model.keepalived import (
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.unreviewable import Unreviewable
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.hosts import HostFile, Stack
+from outlast._internal.deployment.model.addresses import AddressBook
+from outlast._internal.deployment.model.haproxy import HaproxyConfig, haproxy_of
+from outlast._internal.deployment.model.haproxy_cluster import ClusterEndpoints, NodeEndpoint
+from outlast._internal.deployment.model.keepalived import (
     KeepalivedConfig,
     VrrpInstance,
     keepalived_of,
     peers_of,
 )
-from outlast.plugins._deployment.model.neighbours import NeighbourCluster
-from outlast.plugins._deployment.model.nodes import DatabaseNode
-from outlast.plugins._deployment.model.parameters import ServerParameters
-from outlast.plugins._deployment.model.patroni import PatroniDeployment
-from outlast.plugins._deployment.model.pgbouncer import PgbouncerConfig, pgbouncer_of
-from outlast.plugins._deployment.model.pgpool import PgpoolInstance
-from outlast.plugins._deployment.model.program_files import (
+from outlast._internal.deployment.model.neighbours import NeighbourCluster
+from outlast._internal.deployment.model.nodes import DatabaseNode
+from outlast._internal.deployment.model.parameters import ServerParameters
+from outlast._internal.deployment.model.patroni import PatroniDeployment
+from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig, pgbouncer_of
+from outlast._internal.deployment.model.pgpool import PgpoolInstance
+from outlast._internal.deployment.model.program_files import (
     ProgramFile,
     ScriptCall,
     program_files,
     script_calls,
 )
-from outlast.plugins._deployment.model.repmgr import RepmgrNode
-from outlast.plugins._deployment.model.servers import ServerFiles, loose_server_files, plain_server_files
-from outlast.plugins._deployment.model.stores import StoreProcesses
-from outlast.plugins._deployment.model.vip_manager import VipManager, vip_manager_of
-from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.services import STORES, HostService, services_of
+from outlast._internal.deployment.model.repmgr import RepmgrNode
+from outlast._internal.deployment.model.servers import ServerFiles, loose_server_files, plain_server_files
+from outlast._internal.deployment.model.stores import StoreProcesses
+from outlast._internal.deployment.model.vip_manager import VipManager, vip_manager_of
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.deployment.services import STORES, HostService, services_of
 
 
 @dataclass(eq=False)

@@ -12,10 +12,10 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final
 
-from outlast.config.formats.templates import placeholder_on_line
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.etcd import (
+from outlast._internal.base.config.formats.templates import placeholder_on_line
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.etcd import (
     SWITCHES,
     is_configuration_file,
     option_name,
@@ -24,11 +24,11 @@ from outlast.plugins._deployment.formats.etcd import (
     read_configuration_file,
     read_statements,
 )
-from outlast.plugins._deployment.formats.options import has_placeholder
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.formats.yaml import is_malformed
-from outlast.plugins._deployment.model.command_line import ServiceCommand
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.deployment.formats.options import has_placeholder
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.yaml import is_malformed
+from outlast._internal.deployment.model.command_line import ServiceCommand
+from outlast._internal.deployment.services import HostService
 
 DEFAULTS: Final = {
     "listen-client-urls": "http://localhost:2379",

@@ -8,13 +8,13 @@ from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from typing import Final
 
-from outlast.config.importers.base import At, Source
-from outlast.plugins._deployment.formats.haproxy.parser import (
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.deployment.formats.haproxy.parser import (
     HaproxyReading,
     loaded_files,
     parse_all,
 )
-from outlast.plugins._deployment.formats.haproxy.sections import (
+from outlast._internal.deployment.formats.haproxy.sections import (
     READ,
     WRITE,
     WRITE_PATHS,
@@ -22,11 +22,11 @@ from outlast.plugins._deployment.formats.haproxy.sections import (
     Section,
     Server,
 )
-from outlast.plugins._deployment.formats.haproxy.words import seconds_of, split_address
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.haproxy_cluster import ClusterEndpoints
-from outlast.plugins._deployment.releases import is_older
-from outlast.plugins._deployment.services import HostService, haproxy_arguments
+from outlast._internal.deployment.formats.haproxy.words import seconds_of, split_address
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.haproxy_cluster import ClusterEndpoints
+from outlast._internal.deployment.releases import is_older
+from outlast._internal.deployment.services import HostService, haproxy_arguments
 
 _INTER_S: Final = 2.0
 _COUNTS: Final = {"rise": 2, "fall": 3}

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import NamedTuple
 
-from outlast.plugins._deployment.formats.haproxy.sections import Section, Server
-from outlast.plugins._deployment.model.addresses import AddressBook, ip_version
+from outlast._internal.deployment.formats.haproxy.sections import Section, Server
+from outlast._internal.deployment.model.addresses import AddressBook, ip_version
 
 
 class _Agreement(IntEnum):

@@ -9,14 +9,14 @@ from functools import cached_property
 from ipaddress import ip_interface
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.keepalived import (
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.keepalived import (
     KeepalivedFile,
     KeepalivedStatement,
     parse_keepalived,
 )
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.services import HostService
 
 OWNER_PRIORITY: Final = 255
 _DEFAULTS: Final = {

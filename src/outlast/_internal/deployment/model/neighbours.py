@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.model.haproxy_cluster import NodeEndpoint
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.model.haproxy_cluster import NodeEndpoint
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
 
 
 @dataclass(eq=False, slots=True, kw_only=True)

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import yaml  # type: ignore[import-untyped]  # comes with Patroni
 
-from outlast.plugins._deployment.formats.conf_units import as_boolean, as_number
+from outlast._internal.deployment.formats.conf_units import as_boolean, as_number
 
 _ENUM_BOOLEANS: Final = ("on", "off", "true", "false", "yes", "no", "1", "0")
 """The boolean spellings that an ``EnumBool`` parameter accepts. Unlike for a boolean, prefixes are invalid."""

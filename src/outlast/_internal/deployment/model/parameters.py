@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.plugins._deployment.formats.conf_units import as_boolean, as_number, as_seconds
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.model.nodes import DatabaseNode
-from outlast.plugins._deployment.model.parameter_types import parameter_types
+from outlast._internal.deployment.formats.conf_units import as_boolean, as_number, as_seconds
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.model.nodes import DatabaseNode
+from outlast._internal.deployment.model.parameter_types import parameter_types
 
 _DEFAULTS: Final = {
     "archive_mode": "off",

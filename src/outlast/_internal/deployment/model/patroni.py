@@ -12,23 +12,23 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.patroni import VARIABLE_SETTINGS, read_local_settings
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.formats.yaml import YamlLimitError, read_yaml
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.model.addresses import AddressBook
-from outlast.plugins._deployment.model.nodes import DatabaseNode
-from outlast.plugins._deployment.model.patroni_addresses import PatroniAddress
-from outlast.plugins._deployment.model.patroni_dynamic import (
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.patroni import VARIABLE_SETTINGS, read_local_settings
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.yaml import YamlLimitError, read_yaml
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.model.addresses import AddressBook
+from outlast._internal.deployment.model.nodes import DatabaseNode
+from outlast._internal.deployment.model.patroni_addresses import PatroniAddress
+from outlast._internal.deployment.model.patroni_dynamic import (
     DERIVED_PARAMETERS,
     SHARED_PARAMETERS,
     PatroniDynamicConfig,
 )
-from outlast.plugins._deployment.model.patroni_local import DEFAULT_WATCHDOG, PatroniLocalConfig
-from outlast.plugins._deployment.model.servers import ServerFiles, major_version, patroni_server_files
-from outlast.plugins._deployment.releases import version_in, version_key
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.deployment.model.patroni_local import DEFAULT_WATCHDOG, PatroniLocalConfig
+from outlast._internal.deployment.model.servers import ServerFiles, major_version, patroni_server_files
+from outlast._internal.deployment.releases import version_in, version_key
+from outlast._internal.deployment.services import HostService
 
 _PACKAGE_PATH: Final = re.compile(r"/(?:postgresql/|pgsql[-/])\d+\b")
 """Matches the version in Debian's and PGDG's paths. It skips /data/pg12, where 12 may be a node's number."""

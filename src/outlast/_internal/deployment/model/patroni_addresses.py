@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from enum import Enum, auto
 from typing import Final, Literal
 
-from outlast.plugins._deployment.formats.addresses import host_and_port
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.model.addresses import AddressBook, ip_version
+from outlast._internal.deployment.formats.addresses import host_and_port
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.model.addresses import AddressBook, ip_version
 
 _USUAL_PORTS: Final = {"postgresql": 5432, "restapi": 8008}
 

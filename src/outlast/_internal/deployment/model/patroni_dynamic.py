@@ -10,17 +10,17 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Final
 
-from outlast.plugins._deployment.formats.patroni import parse_bool, parse_int
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.formats.yaml import settings_of
-from outlast.plugins._deployment.patroni_releases import (
+from outlast._internal.deployment.formats.patroni import parse_bool, parse_int
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.yaml import settings_of
+from outlast._internal.deployment.patroni_releases import (
     DYNAMIC_SETTINGS,
     TIMING_RULE_SINCE,
     IgnoredSetting,
     ignored_settings,
     without_ignored,
 )
-from outlast.plugins._deployment.releases import is_older
+from outlast._internal.deployment.releases import is_older
 
 DEFAULT_TIMING: Final = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
 """Patroni's default timeouts in seconds. Outlast's timing profile named ``default`` has the same values."""

@@ -11,21 +11,21 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, Final, Literal
 
-from outlast.plugins._deployment.formats.patroni import (
+from outlast._internal.deployment.formats.patroni import (
     DCS_SECTIONS,
     parse_bool,
     parse_int,
     parse_watchdog_mode,
     split_address,
 )
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.model.patroni_dynamic import (
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.model.patroni_dynamic import (
     DERIVED_PARAMETERS,
     SHARED_PARAMETERS,
     PatroniDynamicConfig,
     accepts_parameter,
 )
-from outlast.plugins._deployment.patroni_releases import (
+from outlast._internal.deployment.patroni_releases import (
     NODE_SETTINGS,
     QUORUM_MODE,
     IgnoredSetting,

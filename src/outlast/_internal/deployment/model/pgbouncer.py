@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.pgbouncer import (
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.pgbouncer import (
     GENERAL,
     HEADER,
     INCLUDE,
@@ -20,8 +20,8 @@ from outlast.plugins._deployment.formats.pgbouncer import (
     options_of,
     parse_pgbouncer,
 )
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.services import HostService
 
 _DEFAULTS: Final = {"listen_port": "6432", "server_login_retry": "15", "unix_socket_dir": "/tmp"}
 _WITHOUT_DEFAULT: Final = ("auth_dbname", "auth_file", "auth_ident_file", "auth_user", "user")

@@ -9,14 +9,14 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Final
 
-from outlast.plugins._deployment.commands import does_nothing
-from outlast.plugins._deployment.formats.conf_units import as_boolean, as_number
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.model.addresses import AddressBook
-from outlast.plugins._deployment.model.conf_files import read_settings, settings_from
-from outlast.plugins._deployment.model.nodes import DatabaseNode
-from outlast.plugins._deployment.model.servers import ServerFiles
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.deployment.commands import does_nothing
+from outlast._internal.deployment.formats.conf_units import as_boolean, as_number
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.model.addresses import AddressBook
+from outlast._internal.deployment.model.conf_files import read_settings, settings_from
+from outlast._internal.deployment.model.nodes import DatabaseNode
+from outlast._internal.deployment.model.servers import ServerFiles
+from outlast._internal.deployment.services import HostService
 
 DEFAULTS: Final = {
     "listen_addresses": "localhost",

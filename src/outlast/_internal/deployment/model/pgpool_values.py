@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from difflib import get_close_matches
 from typing import Final, NamedTuple
 
-from outlast.plugins._deployment.formats.conf_units import as_number
+from outlast._internal.deployment.formats.conf_units import as_number
 
 _INT_MAX: Final = 2**31 - 1
 _LONG_MAX: Final = 2**63 - 1

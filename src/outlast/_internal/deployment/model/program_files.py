@@ -6,15 +6,15 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.commands import command_lines, invocations, with_constants
-from outlast.plugins._deployment.formats.etcd import is_configuration_file
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.hosts import HostFile, StackHost
-from outlast.plugins._deployment.model.conf_files import read_settings
-from outlast.plugins._deployment.model.keepalived import keepalived_of
-from outlast.plugins._deployment.model.pgbouncer import pgbouncer_of
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.commands import command_lines, invocations, with_constants
+from outlast._internal.deployment.formats.etcd import is_configuration_file
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.hosts import HostFile, StackHost
+from outlast._internal.deployment.model.conf_files import read_settings
+from outlast._internal.deployment.model.keepalived import keepalived_of
+from outlast._internal.deployment.model.pgbouncer import pgbouncer_of
+from outlast._internal.deployment.services import HostService
 
 _KINDS: Final = {"repmgrd": "repmgr", "postgres": "postgresql"}
 """The name of each program's file format, for the programs whose format has a different name."""

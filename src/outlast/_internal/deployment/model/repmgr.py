@@ -9,15 +9,15 @@ from functools import cached_property
 from pathlib import PurePosixPath
 from typing import Final
 
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.formats.values import connection_options
-from outlast.plugins._deployment.model.addresses import AddressBook
-from outlast.plugins._deployment.model.conf_files import read_settings, settings_from
-from outlast.plugins._deployment.model.nodes import DatabaseNode
-from outlast.plugins._deployment.model.repmgr_values import keyword_meant
-from outlast.plugins._deployment.model.servers import ServerFiles, major_version
-from outlast.plugins._deployment.releases import is_older
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.values import connection_options
+from outlast._internal.deployment.model.addresses import AddressBook
+from outlast._internal.deployment.model.conf_files import read_settings, settings_from
+from outlast._internal.deployment.model.nodes import DatabaseNode
+from outlast._internal.deployment.model.repmgr_values import keyword_meant
+from outlast._internal.deployment.model.servers import ServerFiles, major_version
+from outlast._internal.deployment.releases import is_older
+from outlast._internal.deployment.services import HostService
 
 DEFAULTS: Final = {
     "failover": "manual",

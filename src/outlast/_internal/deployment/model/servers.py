@@ -8,14 +8,14 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from typing import Final
 
-from outlast.plugins._deployment.formats.conf import INCLUDED_MAX, include_target, included_paths, parse_conf
-from outlast.plugins._deployment.formats.conf_units import as_boolean, as_number
-from outlast.plugins._deployment.formats.hba import hba_lines, include_of
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.hosts import StackHost
-from outlast.plugins._deployment.model.conf_files import read_settings, syntax_errors
-from outlast.plugins._deployment.releases import version_in, version_key
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.deployment.formats.conf import INCLUDED_MAX, include_target, included_paths, parse_conf
+from outlast._internal.deployment.formats.conf_units import as_boolean, as_number
+from outlast._internal.deployment.formats.hba import hba_lines, include_of
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.hosts import StackHost
+from outlast._internal.deployment.model.conf_files import read_settings, syntax_errors
+from outlast._internal.deployment.releases import version_in, version_key
+from outlast._internal.deployment.services import HostService
 
 SEED_DIRECTORY: Final = "/etc/outlast/data"
 """The directory on a lab host for the user's files that belong in Patroni's data directory.

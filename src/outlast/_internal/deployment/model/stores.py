@@ -8,11 +8,11 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final
 
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.consul import ConsulAgent, agent_in, agent_of
-from outlast.plugins._deployment.model.etcd import EtcdMember, latest_list, member_of, members_in
-from outlast.plugins._deployment.model.zookeeper import ZooKeeperServer, server_of
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.consul import ConsulAgent, agent_in, agent_of
+from outlast._internal.deployment.model.etcd import EtcdMember, latest_list, member_of, members_in
+from outlast._internal.deployment.model.zookeeper import ZooKeeperServer, server_of
+from outlast._internal.deployment.services import HostService
 
 PEER_PORTS: Final = frozenset({2380, 2888, 3888, 8300, 8301})
 """The default ports on which the members talk to each other."""

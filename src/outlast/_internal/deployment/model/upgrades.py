@@ -11,9 +11,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.hosts import StackHost
-from outlast.plugins._deployment.releases import is_older
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.hosts import StackHost
+from outlast._internal.deployment.releases import is_older
 
 _APT_FILE: Final = re.compile(r"/etc/apt/apt\.conf\.d/([\w-]+|[\w.-]+\.conf)")
 _NEEDRESTART_FILE: Final = re.compile(r"/etc/needrestart/(needrestart|conf\.d/[^/]+)\.conf")

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.formats.yaml import read_yaml
-from outlast.plugins._deployment.model.command_line import ServiceCommand
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.yaml import read_yaml
+from outlast._internal.deployment.model.command_line import ServiceCommand
+from outlast._internal.deployment.services import HostService
 
 
 @dataclass(eq=False, slots=True)

@@ -6,10 +6,10 @@ import posixpath
 import re
 from dataclasses import dataclass
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.formats.zookeeper import read_properties
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.zookeeper import read_properties
+from outlast._internal.deployment.services import HostService
 
 
 @dataclass(frozen=True, slots=True)

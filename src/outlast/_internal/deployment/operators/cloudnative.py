@@ -10,17 +10,17 @@ from typing import ClassVar, Final
 
 from pydantic import JsonValue
 
-from outlast.config.formats.base import Path
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.operators.cluster import (
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.operators.cluster import (
     FailoverWait,
     OperatedCluster,
     StatedNumber,
     SynchronousCommits,
     WalArchive,
 )
-from outlast.plugins._deployment.operators.placement import NODE_KEY, PodSpread
-from outlast.plugins._deployment.operators.resource import ResourceValues, UnknownValueError
+from outlast._internal.deployment.operators.placement import NODE_KEY, PodSpread
+from outlast._internal.deployment.operators.resource import ResourceValues, UnknownValueError
 
 SYNCHRONOUS: Final = ("spec", "postgresql", "synchronous")
 OBJECT_STORE: Final = ("spec", "backup", "barmanObjectStore")

@@ -11,12 +11,12 @@ from typing import ClassVar, Final
 
 from pydantic import JsonValue
 
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.model.parameters import ServerParameters
-from outlast.plugins._deployment.operators.placement import PodSpread
-from outlast.plugins._deployment.operators.resource import ResourceValues, UnknownValueError, WrongTypeError
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.model.parameters import ServerParameters
+from outlast._internal.deployment.operators.placement import PodSpread
+from outlast._internal.deployment.operators.resource import ResourceValues, UnknownValueError, WrongTypeError
 
 _OPERATORS_OWN: Final = ("archive_mode", "archive_command", "restore_command", "synchronous_standby_names")
 """Parameters that operators usually set themselves or reject, so ``server_parameters`` leaves them out."""

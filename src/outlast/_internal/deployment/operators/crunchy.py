@@ -11,13 +11,13 @@ from typing import ClassVar, Final
 
 from pydantic import JsonValue
 
-from outlast.config.formats.base import Path
-from outlast.plugins._deployment.formats.patroni import parse_bool, parse_int
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.operators.cluster import StatedNumber, WalArchive
-from outlast.plugins._deployment.operators.patroni import SYNCHRONOUS_KEYS, PatroniOperatedCluster
-from outlast.plugins._deployment.operators.placement import NODE_KEY, ZONE_KEY, PodSpread
-from outlast.plugins._deployment.operators.resource import ResourceValues
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.deployment.formats.patroni import parse_bool, parse_int
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.operators.cluster import StatedNumber, WalArchive
+from outlast._internal.deployment.operators.patroni import SYNCHRONOUS_KEYS, PatroniOperatedCluster
+from outlast._internal.deployment.operators.placement import NODE_KEY, ZONE_KEY, PodSpread
+from outlast._internal.deployment.operators.resource import ResourceValues
 
 _PGBACKREST: Final = ("spec", "backups", "pgbackrest")
 _BUCKETS: Final = {"s3": "bucket", "gcs": "bucket", "azure": "container"}

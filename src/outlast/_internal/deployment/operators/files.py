@@ -8,12 +8,12 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.discovery.file_names import is_spare_directory
-from outlast.plugins._deployment.discovery.files import unreadable_reason
-from outlast.plugins._deployment.discovery.walk import ListedFile
-from outlast.plugins._deployment.formats.manifests import MANIFEST_BYTES_MAX
-from outlast.plugins._deployment.hosts import HostFile
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.discovery.file_names import is_spare_directory
+from outlast._internal.deployment.discovery.files import unreadable_reason
+from outlast._internal.deployment.discovery.walk import ListedFile
+from outlast._internal.deployment.formats.manifests import MANIFEST_BYTES_MAX
+from outlast._internal.deployment.hosts import HostFile
 
 _NAME: Final = re.compile(r".*\.(ya?ml|json)(\.(j2|jinja2?|tpl|tmpl|tftpl|template|in))?|Kustomization")
 

@@ -10,18 +10,18 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.discovery.walk import FileListing
-from outlast.plugins._deployment.formats.manifests import (
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.walk import FileListing
+from outlast._internal.deployment.formats.manifests import (
     ManifestDocument,
     ManifestResource,
     documents_in,
     resources_of,
 )
-from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.operators.files import manifest_paths, read_manifest
-from outlast.plugins._deployment.operators.kinds import (
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.deployment.operators.files import manifest_paths, read_manifest
+from outlast._internal.deployment.operators.kinds import (
     CLUSTER_TYPES,
     GROUPS,
     ZALANDO_OPTIONS,
@@ -29,8 +29,8 @@ from outlast.plugins._deployment.operators.kinds import (
     is_reviewed,
     may_be_template,
 )
-from outlast.plugins._deployment.operators.overlays import DEPLOYER_WORDS, KUSTOMIZATION_NAMES, OverlayGraph
-from outlast.plugins._deployment.operators.resource import ResourceValues
+from outlast._internal.deployment.operators.overlays import DEPLOYER_WORDS, KUSTOMIZATION_NAMES, OverlayGraph
+from outlast._internal.deployment.operators.resource import ResourceValues
 
 _WORDS: Final = (*GROUPS, *ZALANDO_OPTIONS)
 _STATEMENT: Final = re.compile(r"^[ \t]*(\{\{|\{%|<%|%\{|#%|\$\{|\$\()", re.MULTILINE)

@@ -6,11 +6,11 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.plugins._deployment.formats.manifests import ManifestResource
-from outlast.plugins._deployment.operators.cloudnative import CloudNativeCluster
-from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.operators.crunchy import CrunchyCluster, PerconaCluster
-from outlast.plugins._deployment.operators.zalando import ZalandoCluster
+from outlast._internal.deployment.formats.manifests import ManifestResource
+from outlast._internal.deployment.operators.cloudnative import CloudNativeCluster
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.deployment.operators.crunchy import CrunchyCluster, PerconaCluster
+from outlast._internal.deployment.operators.zalando import ZalandoCluster
 
 CLUSTER_TYPES: Final[Mapping[tuple[str, str], type[OperatedCluster]]] = {
     ("postgresql.cnpg.io", "Cluster"): CloudNativeCluster,

@@ -12,18 +12,18 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.manifests import ManifestResource, data_of, documents_in
-from outlast.plugins._deployment.operators.files import read_manifest
-from outlast.plugins._deployment.operators.patches import (
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.manifests import ManifestResource, data_of, documents_in
+from outlast._internal.deployment.operators.files import read_manifest
+from outlast._internal.deployment.operators.patches import (
     EVERYTHING,
     OverlayPatch,
     listed,
     patch_files,
     patches_of,
 )
-from outlast.plugins._deployment.operators.resource import ResourceChange, UnknownCause, has_placeholder
+from outlast._internal.deployment.operators.resource import ResourceChange, UnknownCause, has_placeholder
 
 KUSTOMIZATION_NAMES: Final = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 DEPLOYER_WORDS: Final = ("kustomize.toolkit.fluxcd.io", "argoproj.io")

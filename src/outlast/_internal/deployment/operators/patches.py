@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.manifests import ManifestResource, data_of, documents_in
-from outlast.plugins._deployment.operators.resource import has_placeholder
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.manifests import ManifestResource, data_of, documents_in
+from outlast._internal.deployment.operators.resource import has_placeholder
 
 KeyPath = tuple[str, ...]
 TextReader = Callable[[str], str | None]

@@ -5,11 +5,11 @@ from __future__ import annotations
 from abc import abstractmethod
 from typing import ClassVar, Final
 
-from outlast.config.formats.base import Path
-from outlast.plugins._deployment.formats.patroni import parse_bool, parse_int
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.patroni_dynamic import effective_timing
-from outlast.plugins._deployment.operators.cluster import (
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.deployment.formats.patroni import parse_bool, parse_int
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.patroni_dynamic import effective_timing
+from outlast._internal.deployment.operators.cluster import (
     FailoverWait,
     OperatedCluster,
     StatedNumber,

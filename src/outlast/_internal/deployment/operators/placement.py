@@ -8,9 +8,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.config.formats.base import Path
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.operators.resource import ResourceValues
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.operators.resource import ResourceValues
 
 NODE_KEY: Final = "kubernetes.io/hostname"
 ZONE_KEY: Final = "topology.kubernetes.io/zone"

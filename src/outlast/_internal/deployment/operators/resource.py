@@ -7,10 +7,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from outlast.config.formats.base import Path
-from outlast.config.formats.templates import ANY_PLACEHOLDER
-from outlast.plugins._deployment.formats.manifests import ManifestResource
-from outlast.plugins._deployment.formats.settings import MANIFEST, FileSetting
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
+from outlast._internal.deployment.formats.manifests import ManifestResource
+from outlast._internal.deployment.formats.settings import MANIFEST, FileSetting
 
 _OTHER_PLACEHOLDER: Final = re.compile(r'<[^<>\n]+>|\{(?!\s*")[^{}\n]*\}|%(\(\w+\))?[sd]\b|^ENC\[|\$\{')
 """Matches placeholders such as ``<name>``, ``{name}`` and ``%s``, and SOPS-encrypted values, but no JSON object."""

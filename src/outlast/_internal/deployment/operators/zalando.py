@@ -12,13 +12,13 @@ from typing import ClassVar, Final
 
 from pydantic import JsonValue
 
-from outlast.config.formats.base import Path
-from outlast.plugins._deployment.formats.conf_units import as_boolean
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.operators.cluster import StatedNumber, WalArchive
-from outlast.plugins._deployment.operators.patroni import SYNCHRONOUS_KEYS, PatroniOperatedCluster
-from outlast.plugins._deployment.operators.placement import NODE_KEY, PodSpread
-from outlast.plugins._deployment.operators.resource import ResourceValues, UnknownCause, UnknownValueError
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.deployment.formats.conf_units import as_boolean
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.operators.cluster import StatedNumber, WalArchive
+from outlast._internal.deployment.operators.patroni import SYNCHRONOUS_KEYS, PatroniOperatedCluster
+from outlast._internal.deployment.operators.placement import NODE_KEY, PodSpread
+from outlast._internal.deployment.operators.resource import ResourceValues, UnknownCause, UnknownValueError
 
 _NO_CONFIGURATION: Final = UnknownCause("the files do not have exactly one configuration of the operator")
 _BUCKET_OPTIONS: Final = ("wal_s3_bucket", "wal_gs_bucket", "wal_az_storage_account")

@@ -8,20 +8,20 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from shlex import join, quote
 
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.discovery.clusters import find_loose_clusters
-from outlast.plugins._deployment.discovery.files import FoundFile
-from outlast.plugins._deployment.discovery.grouping import Group
-from outlast.plugins._deployment.discovery.loose_cluster import LooseCluster
-from outlast.plugins._deployment.discovery.naming import cluster_names
-from outlast.plugins._deployment.discovery.walk import FileListing, list_files
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.operators.finding import OperatorManifests, find_manifests
-from outlast.plugins._stack.directory import read_directory, read_file
-from outlast.plugins._stack.loose import place_cluster
-from outlast.plugins._stack.loose.files import TRANSLATE
-from outlast.plugins._stack.shared_hosts import groups_on, keep_only
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.clusters import find_loose_clusters
+from outlast._internal.deployment.discovery.files import FoundFile
+from outlast._internal.deployment.discovery.grouping import Group
+from outlast._internal.deployment.discovery.loose_cluster import LooseCluster
+from outlast._internal.deployment.discovery.naming import cluster_names
+from outlast._internal.deployment.discovery.walk import FileListing, list_files
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.loose import place_cluster
+from outlast._internal.deployment.loose.files import TRANSLATE
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.deployment.operators.finding import OperatorManifests, find_manifests
+from outlast._internal.deployment.stack.directory import read_directory, read_file
+from outlast._internal.deployment.stack.shared_hosts import groups_on, keep_only
 
 
 @dataclass(eq=False)

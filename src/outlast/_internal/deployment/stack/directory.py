@@ -9,23 +9,30 @@ from ipaddress import IPv4Interface
 from pathlib import Path
 from typing import Final
 
-from outlast.config.document import BYTES_MAX as CONFIGURATION_BYTES_MAX
-from outlast.config.importers.base import At, Source
-from outlast.config.snapshot import ACTIVE_SNAPSHOT
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.discovery.file_names import is_spare_name, kind_by_name
-from outlast.plugins._deployment.discovery.files import (
+from outlast._internal.base.config.document import BYTES_MAX as CONFIGURATION_BYTES_MAX
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.base.config.snapshot import ACTIVE_SNAPSHOT
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.file_names import is_spare_name, kind_by_name
+from outlast._internal.deployment.discovery.files import (
     OUTSIDE,
     content_problem,
     recognise_files,
     unreadable_reason,
 )
-from outlast.plugins._deployment.discovery.walk import ListedFile
-from outlast.plugins._deployment.facts.model import FACTS_FILE, load_facts
-from outlast.plugins._deployment.hosts import CLIENT, LIVE_SETTINGS, VERSIONS_FILE, HostFile, Stack, StackHost
-from outlast.plugins._deployment.services import configured_services, running, with_units
-from outlast.plugins._stack.patches import created_files
-from outlast.plugins._stack.versions.listing import note_unlisted_patroni, read_versions
+from outlast._internal.deployment.discovery.walk import ListedFile
+from outlast._internal.deployment.facts.model import FACTS_FILE, load_facts
+from outlast._internal.deployment.hosts import (
+    CLIENT,
+    LIVE_SETTINGS,
+    VERSIONS_FILE,
+    HostFile,
+    Stack,
+    StackHost,
+)
+from outlast._internal.deployment.services import configured_services, running, with_units
+from outlast._internal.deployment.stack.patches import created_files
+from outlast._internal.deployment.stack.version_listing import note_unlisted_patroni, read_versions
 
 FILES_MAX: Final = 5000
 BYTES_MAX: Final = 256 << 20

@@ -6,18 +6,18 @@ import re
 from collections.abc import Iterator
 from typing import Final, Literal
 
-from outlast.plugins._deployment.commands import code_of
-from outlast.plugins._deployment.formats.conf import include_target, parse_conf
-from outlast.plugins._deployment.hosts import Stack, StackHost
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.keepalived import keepalived_of
-from outlast.plugins._deployment.model.patroni import local_config, postgres_version
-from outlast.plugins._deployment.model.patroni_local import ROLES
-from outlast.plugins._deployment.model.pgbouncer import pgbouncer_of
-from outlast.plugins._deployment.releases import version_key
-from outlast.plugins._deployment.services import STORES, running, services_of
-from outlast.plugins._stack.fact_types import HostFacts, SlotCopyFacts
-from outlast.plugins.postgres.servers._standby_names import standby_names
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.formats.conf import include_target, parse_conf
+from outlast._internal.deployment.formats.standby_names import standby_names
+from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.keepalived import keepalived_of
+from outlast._internal.deployment.model.patroni import local_config, postgres_version
+from outlast._internal.deployment.model.patroni_local import ROLES
+from outlast._internal.deployment.model.pgbouncer import pgbouncer_of
+from outlast._internal.deployment.releases import version_key
+from outlast._internal.deployment.services import STORES, running, services_of
+from outlast._internal.deployment.stack.fact_types import HostFacts, SlotCopyFacts
 
 MANAGERS: Final = {"patroni": "patroni", "repmgrd": "repmgr", "pgpool": "pgpool"}
 """Maps each cluster manager's program to the name of its Outlast system.

@@ -12,17 +12,22 @@ from pathlib import PurePosixPath
 from shlex import join, quote
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.hba import REPLICATION, embedded_rules
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.formats.values import connection_options
-from outlast.plugins._deployment.hosts import FIRST_BOOT, Stack, StackHost
-from outlast.plugins._deployment.model.pgpool import PgpoolInstance
-from outlast.plugins._deployment.model.repmgr import RepmgrNode
-from outlast.plugins._deployment.services import configured_services, running, services_of, with_units
-from outlast.plugins._stack.facts import host_facts, included_directories, postgres_home, statements
-from outlast.plugins._stack.passwords import password_of, pgpool_logins
-from outlast.plugins.postgres.servers._quoting import identifier, literal
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.sql_quoting import identifier, literal
+from outlast._internal.deployment.formats.hba import REPLICATION, embedded_rules
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.values import connection_options
+from outlast._internal.deployment.hosts import FIRST_BOOT, Stack, StackHost
+from outlast._internal.deployment.model.pgpool import PgpoolInstance
+from outlast._internal.deployment.model.repmgr import RepmgrNode
+from outlast._internal.deployment.services import configured_services, running, services_of, with_units
+from outlast._internal.deployment.stack.facts import (
+    host_facts,
+    included_directories,
+    postgres_home,
+    statements,
+)
+from outlast._internal.deployment.stack.passwords import password_of, pgpool_logins
 
 _HEAD: Final = """\
 #!/bin/bash

@@ -7,10 +7,10 @@ import secrets
 from dataclasses import replace
 from typing import Final
 
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.model.pgpool import PgpoolInstance
-from outlast.plugins._deployment.services import running
-from outlast.plugins._stack.facts import logins
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.model.pgpool import PgpoolInstance
+from outlast._internal.deployment.services import running
+from outlast._internal.deployment.stack.facts import logins
 
 RANDOM_PASSWORD: Final = "@OUTLAST_RANDOM@"
 """A placeholder for a generated password. It keeps the content of generated and saved files reproducible."""

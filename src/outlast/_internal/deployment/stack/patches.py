@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from outlast.config.snapshot import FileSnapshot
-from outlast.errors import ConfigError
+from outlast._internal.base.config.snapshot import FileSnapshot
+from outlast._internal.base.errors import ConfigError
 
 _NEW_FILE: Final = "--- /dev/null\n"
 _HUNK: Final = re.compile(rb"(?m)^@@ -(\d+),(\d+) .*\n((?:[-+ \\].*\n)*)")

@@ -7,25 +7,25 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.discovery.files import FoundFile
-from outlast.plugins._deployment.discovery.grouping import Group, group_members
-from outlast.plugins._deployment.discovery.members import (
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.files import FoundFile
+from outlast._internal.deployment.discovery.grouping import Group, group_members
+from outlast._internal.deployment.discovery.members import (
     ClusterMember,
     broken_member,
     patroni_member,
     read_member,
 )
-from outlast.plugins._deployment.discovery.serving import (
+from outlast._internal.deployment.discovery.serving import (
     SERVING_KINDS,
     backend_hosts,
     served_by,
 )
-from outlast.plugins._deployment.discovery.walk import ListedFile
-from outlast.plugins._deployment.formats.units import UNIT_DIRECTORIES
-from outlast.plugins._deployment.hosts import HostFile, Stack, StackHost
-from outlast.plugins._deployment.model.patroni import local_config
-from outlast.plugins._deployment.services import HostService, configured_services, running, with_units
+from outlast._internal.deployment.discovery.walk import ListedFile
+from outlast._internal.deployment.formats.units import UNIT_DIRECTORIES
+from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
+from outlast._internal.deployment.model.patroni import local_config
+from outlast._internal.deployment.services import HostService, configured_services, running, with_units
 
 _MANAGERS: Final = ("patroni", "repmgrd")
 _PROXIES: Final = ("haproxy", "pgbouncer", "pgpool")

@@ -8,9 +8,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
-from outlast.plugins._deployment.commands import code_of
-from outlast.plugins._deployment.hosts import FIRST_BOOT, Stack, StackHost
-from outlast.plugins._deployment.services import PROGRAMS, HostService, services_at_boot, with_units
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.hosts import FIRST_BOOT, Stack, StackHost
+from outlast._internal.deployment.services import PROGRAMS, HostService, services_at_boot, with_units
 
 _ALWAYS_READ: Final = re.compile(
     rf"{FIRST_BOOT}|/dev/.*|.*/\.[^/]*|.*\.(so|control|preset)|/usr/.*/extension/.*|.*\.wants/.*"

@@ -7,9 +7,9 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from outlast.config.importers.base import At
-from outlast.plugins._deployment.hosts import VERSIONS_FILE, HostFile, Stack, StackHost
-from outlast.plugins._deployment.releases import version_number
+from outlast._internal.base.config.importers.base import At
+from outlast._internal.deployment.hosts import VERSIONS_FILE, HostFile, Stack, StackHost
+from outlast._internal.deployment.releases import version_number
 
 _LINE: Final = re.compile(r"(\S+)\s+([\w.@+-]+):(.*)")
 _PROGRAMS: Final = {

@@ -22,14 +22,14 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import cast
 
-from outlast.errors import ConfigError
-from outlast.faults.scope import Scope
-from outlast.history._features import FeatureKind
-from outlast.history.documents import JSON, Documented
-from outlast.history.history import Ending
-from outlast.systems.base import Cluster
-from outlast.unavailable import MayBeUnavailable
-from outlast.units import as_number, as_switch, parse_duration_s, parse_size_bytes
+from outlast._internal.base.documents import JSON, Documented
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.unavailable import MayBeUnavailable
+from outlast._internal.base.units import as_number, as_switch, parse_duration_s, parse_size_bytes
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.history.features import FeatureKind
+from outlast._internal.results.history.history import Ending
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,14 +14,23 @@ from abc import abstractmethod
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import ConfigError, HostError, UnavailableError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.hosts.base import Clock
-from outlast.systems.base import Cluster
-from outlast.systems.probes import TellsTime
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HostError, UnavailableError
+from outlast._internal.drill.faults.base import (
+    Effect,
+    End,
+    Fault,
+    Injection,
+    Mechanism,
+    Param,
+    number,
+    of_target,
+)
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.hosts.base import Clock
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.probes import TellsTime
+from outlast._internal.results.history.history import Ending
 
 NO_CLOCKS: Final = (
     "the nodes share this machine's wall clock; start the lab with --set clocks=on to give each node its own"

@@ -1,6 +1,6 @@
 """Fast-forward: skips the time that a cluster manager takes to detect a host that is verifiably powered off.
 
-Drills, ``outlast inject`` and the API all use this module. ``checkers/fast_forward.py`` explains the effect
+Drills, ``outlast inject`` and the API all use this module. ``results/checkers/fast_forward.py`` explains the effect
 on a verdict.
 """
 
@@ -10,17 +10,17 @@ import asyncio
 from collections.abc import Iterable
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.config import ClusterSpec
-from outlast.config.target_lists import split_targets
-from outlast.config.zones import ZONE
-from outlast.errors import ClusterError
-from outlast.faults.base import Fault
-from outlast.history.fast_forward import DetectionSkip
-from outlast.systems.base import Cluster
-from outlast.systems.detection import SkipsDetection
-from outlast.systems.registry import is_external, system
-from outlast.timeout_scaling import scaled_deadline_ns
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.config.target_lists import split_targets
+from outlast._internal.base.config.zones import ZONE
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled_deadline_ns
+from outlast._internal.drill.faults.base import Fault
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.detection import SkipsDetection
+from outlast._internal.lab.interfaces.registry import is_external, system
+from outlast._internal.results.history.fast_forward import DetectionSkip
 
 STORE_TIMEOUT_S: Final = 5.0
 """How long to keep trying to revoke the powered-off node's lease in the DCS (such as etcd), in seconds.

@@ -16,18 +16,18 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.errors import FaultError, HostError, OutlastError
-from outlast.faults.base import Fault, Injection, Mechanism
-from outlast.faults.registry import fault
-from outlast.files import write_atomic
-from outlast.history.documents import JSON
-from outlast.hosts.base import Lab
-from outlast.systems._sealed_hosts import HasSealedHosts
-from outlast.systems.base import Cluster
-from outlast.systems.operator_log import restrictions_in
-from outlast.systems.safety import adapted
-from outlast.timeout_scaling import scaled_deadline_ns
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import FaultError, HostError, OutlastError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.base.timeout_scaling import scaled_deadline_ns
+from outlast._internal.drill.faults.base import Fault, Injection, Mechanism
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.operator_log import restrictions_in
+from outlast._internal.lab.interfaces.safety import adapted
+from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts
 
 FOLDER: Final = "injections"
 SERVER_TIMEOUT_S: Final = 60.0

@@ -6,12 +6,12 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import ClusterError, ConfigError, HostError, StalledError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, of_target
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.systems.base import Cluster, HasPrimary, Restartable, Switchable
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError, ConfigError, HostError, StalledError
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, Mechanism, Param, of_target
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster, HasPrimary, Restartable, Switchable
+from outlast._internal.results.history.history import Ending
 
 
 class Operation(Fault):

@@ -6,12 +6,12 @@ import os
 import time
 from collections.abc import Collection
 
-from outlast.clock import now_ns
-from outlast.faults.base import End
-from outlast.faults.host.host_state import booted
-from outlast.history.history import Ending
-from outlast.hosts.base import Host
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.faults.base import End
+from outlast._internal.drill.faults.host.host_state import booted
+from outlast._internal.lab.hosts.base import Host
+from outlast._internal.results.history.history import Ending
 
 
 async def booted_ns(host: Host) -> int | None:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.document import did_you_mean
-from outlast.errors import ConfigError
-from outlast.faults.base import Fault, Mechanism
-from outlast.registry import Registry
+from outlast._internal.base.config.document import did_you_mean
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.registry import Registry
+from outlast._internal.drill.faults.base import Fault, Mechanism
 
 FAULTS: Final[Registry[Fault]] = Registry("faults", Fault)
 TRACELESS: Final = frozenset(

@@ -10,20 +10,20 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.config import SYMBOLIC_TARGETS, ClusterSpec
-from outlast.config.document import did_you_mean
-from outlast.config.drill import WATCHDOG_STANDBY
-from outlast.config.target_lists import DRAWN, split_targets
-from outlast.config.zones import LINK, ZONE, zone_targets, zones_of
-from outlast.errors import ConfigError, UnavailableError, UnsuitableError
-from outlast.faults.base import Fault, Mechanism
-from outlast.faults.network.net_fault import CLIENT_PREFIX
-from outlast.faults.scope import Scope
-from outlast.faults.targets import aimed_params
-from outlast.history.documents import JSON
-from outlast.systems.base import Cluster, HasConsensus, HasMonitor, Role
-from outlast.systems.registry import SYSTEMS, is_external, system
-from outlast.systems.service import SERVICES
+from outlast._internal.base.config import SYMBOLIC_TARGETS, ClusterSpec
+from outlast._internal.base.config.document import did_you_mean
+from outlast._internal.base.config.drill import WATCHDOG_STANDBY
+from outlast._internal.base.config.target_lists import DRAWN, split_targets
+from outlast._internal.base.config.zones import LINK, ZONE, zone_targets, zones_of
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, UnavailableError, UnsuitableError
+from outlast._internal.drill.faults.base import Fault, Mechanism
+from outlast._internal.drill.faults.network.net_fault import CLIENT_PREFIX
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.drill.faults.targets import aimed_params
+from outlast._internal.lab.interfaces.base import Cluster, HasConsensus, HasMonitor, Role
+from outlast._internal.lab.interfaces.registry import SYSTEMS, is_external, system
+from outlast._internal.lab.interfaces.service import SERVICES
 
 _NOT_THE_LEADER: Final = ("one-standby", "sync-standby", WATCHDOG_STANDBY)
 _EXAMPLES: Final = {

@@ -5,15 +5,15 @@ from __future__ import annotations
 import random
 from collections.abc import Mapping
 
-from outlast.clusters.zone_links import zone_hosts
-from outlast.config import SYMBOLIC_TARGETS
-from outlast.config.drill import ENTRY_HOST, WATCHDOG_LEADER, WATCHDOG_STANDBY
-from outlast.config.target_lists import split_targets
-from outlast.config.zones import LINK, ZONE, zones_of
-from outlast.errors import ClusterError, ConfigError
-from outlast.history.documents import JSON
-from outlast.systems._sealed_hosts import HasEntryHost, HasSealedHosts
-from outlast.systems.base import Cluster, HasConsensus, HasMonitor, Role
+from outlast._internal.base.config import SYMBOLIC_TARGETS
+from outlast._internal.base.config.drill import ENTRY_HOST, WATCHDOG_LEADER, WATCHDOG_STANDBY
+from outlast._internal.base.config.target_lists import split_targets
+from outlast._internal.base.config.zones import LINK, ZONE, zones_of
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.lab.clusters.zone_links import zone_hosts
+from outlast._internal.lab.interfaces.base import Cluster, HasConsensus, HasMonitor, Role
+from outlast._internal.lab.interfaces.sealed_hosts import HasEntryHost, HasSealedHosts
 
 
 async def resolve(target: str, cluster: Cluster, rng: random.Random) -> tuple[str, ...]:

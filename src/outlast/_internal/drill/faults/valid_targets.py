@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.drill import ENTRY_HOST, WATCHDOG_LEADER, WATCHDOG_STANDBY
-from outlast.faults.base import Fault
-from outlast.faults.scope import Scope
+from outlast._internal.base.config.drill import ENTRY_HOST, WATCHDOG_LEADER, WATCHDOG_STANDBY
+from outlast._internal.drill.faults.base import Fault
+from outlast._internal.drill.faults.scope import Scope
 
 SYMBOLIC: Final[Mapping[str, tuple[Scope, str]]] = {
     "primary": (Scope.PRIMARY, "the current primary"),

@@ -7,12 +7,12 @@ import contextlib
 from collections.abc import AsyncIterator, Callable, Mapping
 from typing import Final
 
-from outlast.errors import OutlastError
-from outlast.history.documents import JSON
-from outlast.notify.webhook import Sender, receiver
-from outlast.systems.base import Cluster, HasPrimary
-from outlast.systems.service import SERVICES, ReceivesAlerts
-from outlast.systems.wait import stop_polling
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.drill.notify.webhook import Sender, receiver
+from outlast._internal.lab.interfaces.base import Cluster, HasPrimary
+from outlast._internal.lab.interfaces.service import SERVICES, ReceivesAlerts
+from outlast._internal.lab.interfaces.wait import stop_polling
 
 LOOK_S: Final = 0.5
 

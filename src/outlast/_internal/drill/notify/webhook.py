@@ -23,11 +23,11 @@ from typing import Final
 from urllib.parse import urlsplit
 
 import outlast
-from outlast.clock import deadline_ns, seconds_until, timestamp
-from outlast.errors import ConfigError
-from outlast.former_name import VARIABLES, is_former_command, program_name, variable
-from outlast.history.documents import JSON
-from outlast.systems.http import HttpConnection
+from outlast._internal.base.clock import deadline_ns, seconds_until, timestamp
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.former_name import VARIABLES, is_former_command, program_name, variable
+from outlast._internal.lab.interfaces.http import HttpConnection
 
 URL_VARIABLE: Final = "OUTLAST_WEBHOOK_URL"
 SECRET_VARIABLE: Final = "OUTLAST_WEBHOOK_SECRET"

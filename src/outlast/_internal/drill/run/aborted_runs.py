@@ -13,29 +13,29 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from outlast.checkers._lab_differences import difference_findings
-from outlast.checkers.base import Finding, Verdict, worst
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters.versions import postgres_version
-from outlast.config import ClusterSpec, to_document
-from outlast.errors import AbortedError, ClusterError, HistoryError, OutlastError, TooBusyError
-from outlast.history.documents import JSON
-from outlast.history.history import FaultRecord, History, NodeObservation, Said
-from outlast.history.lateness import Lateness
-from outlast.history.op import Ops
-from outlast.history.reading import read_ops, recordings
-from outlast.history.sketch import sketch
-from outlast.history.store import RECORDINGS, RunDocument, save_run
-from outlast.report.findings import CheckResult, finding_document
-from outlast.report.postgresql_version import RAN, PostgresqlVersion
-from outlast.report.suite_report import CodeCheckReport
-from outlast.run._stored_configuration import without_secrets
-from outlast.run.cause_rules import diagnostician_for, logged_lines
-from outlast.run.collected_logs import collect_logs
-from outlast.run.node_logs import store_logs
-from outlast.run.operator import operator_actions
-from outlast.run.request import RunRequest
-from outlast.systems.base import Cluster
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.config import ClusterSpec, to_document
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import AbortedError, ClusterError, HistoryError, OutlastError, TooBusyError
+from outlast._internal.drill.run.cause_rules import diagnostician_for, logged_lines
+from outlast._internal.drill.run.collected_logs import collect_logs
+from outlast._internal.drill.run.node_logs import store_logs
+from outlast._internal.drill.run.operator import operator_actions
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.drill.run.stored_configuration import without_secrets
+from outlast._internal.lab.clusters.versions import postgres_version
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.checkers.base import Finding, Verdict, worst
+from outlast._internal.results.checkers.lab_differences import difference_findings
+from outlast._internal.results.history.history import FaultRecord, History, NodeObservation, Said
+from outlast._internal.results.history.lateness import Lateness
+from outlast._internal.results.history.op import Ops
+from outlast._internal.results.history.reading import read_ops, recordings
+from outlast._internal.results.history.sketch import sketch
+from outlast._internal.results.history.store import RECORDINGS, RunDocument, save_run
+from outlast._internal.results.report.findings import CheckResult, finding_document
+from outlast._internal.results.report.postgresql_version import RAN, PostgresqlVersion
+from outlast._internal.results.report.suite_report import CodeCheckReport
 
 
 @dataclass(frozen=True, slots=True)

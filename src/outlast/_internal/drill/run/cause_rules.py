@@ -12,30 +12,31 @@ from typing import Final
 
 from pydantic import TypeAdapter, ValidationError
 
-from outlast._secrets import redacted_log
-from outlast.checkers.base import Finding
-from outlast.checkers.causes._rule_parts import StandbyRule
-from outlast.checkers.causes.diagnosis import Diagnostician
-from outlast.checkers.causes.rules import CauseFile, CauseRule, LinePattern
-from outlast.clock import now_ns
-from outlast.config.document import read_document
-from outlast.config.stored import stored_cluster
-from outlast.config.traits import traits_of
-from outlast.errors import ConfigError
-from outlast.history._rule_settings import RULE_SETTINGS
-from outlast.history.cluster_logs import LOG_RULES
-from outlast.history.documents import JSON
-from outlast.history.history import FaultRecord, History, Said
-from outlast.history.store import RunDocument
-from outlast.report.findings import CheckResult
-from outlast.run._stored_configuration import known_secrets
-from outlast.run._timeout_cause import TIMEOUTS_EXCEED_LIMIT
-from outlast.run.differences import rendered_cluster
-from outlast.run.log_excerpts import what_was_said
-from outlast.run.setting_changes import with_setting_change
-from outlast.systems.base import Cluster, Role
-from outlast.systems.registry import SYSTEMS
-from outlast.systems.service import SERVICES
+import outlast
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config.document import read_document
+from outlast._internal.base.config.stored import stored_cluster
+from outlast._internal.base.config.traits import traits_of
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.secrets import redacted_log
+from outlast._internal.drill.run.differences import rendered_cluster
+from outlast._internal.drill.run.log_excerpts import what_was_said
+from outlast._internal.drill.run.setting_changes import with_setting_change
+from outlast._internal.drill.run.stored_configuration import known_secrets
+from outlast._internal.drill.run.timeout_cause import TIMEOUTS_EXCEED_LIMIT
+from outlast._internal.lab.interfaces.base import Cluster, Role
+from outlast._internal.lab.interfaces.registry import SYSTEMS
+from outlast._internal.lab.interfaces.service import SERVICES
+from outlast._internal.results.checkers.base import Finding
+from outlast._internal.results.checkers.causes.diagnosis import Diagnostician
+from outlast._internal.results.checkers.causes.rule_parts import StandbyRule
+from outlast._internal.results.checkers.causes.rules import CauseFile, CauseRule, LinePattern
+from outlast._internal.results.history.cluster_logs import LOG_RULES
+from outlast._internal.results.history.history import FaultRecord, History, Said
+from outlast._internal.results.history.rule_settings import RULE_SETTINGS
+from outlast._internal.results.history.store import RunDocument
+from outlast._internal.results.report.findings import CheckResult
 
 _SWITCHES: Final = {"true": "on", "yes": "on", "false": "off", "no": "off"}
 
@@ -103,7 +104,9 @@ def _settings(document: RunDocument) -> tuple[dict[str, str], bool]:
             values = {**program.table.defaults, **program.values}
             settings |= _flattened(values, f"{program.table.program.lower()}.")
     except Exception as error:  # noqa: BLE001 - a stored run is also checked where its programs are not installed
-        logging.getLogger(__name__).debug("cannot render the settings of %s: %r", document.name, error)
+        logging.getLogger("outlast.run.cause_rules").debug(
+            "cannot render the settings of %s: %r", document.name, error
+        )
         return settings, False
     return settings, True
 
@@ -189,7 +192,7 @@ def _data(path: Path) -> object:
     """
     import yaml  # type: ignore[import-untyped]  # comes with Patroni
 
-    if yaml.__with_libyaml__ and path.is_relative_to(Path(__file__).parents[1]):
+    if yaml.__with_libyaml__ and path.is_relative_to(Path(outlast.__file__).parent):
         return yaml.load(path.read_bytes(), yaml.CSafeLoader)
     return read_document(path).data
 
@@ -206,7 +209,7 @@ def _read(path: Path) -> CauseFile:
     except ValidationError as error:
         first = error.errors()[0]
         problem = f"{path}: {'.'.join(map(str, first['loc']))}: {first['msg']}"
-    logging.getLogger(__name__).warning("warning: skipping invalid log rules: %s", problem)
+    logging.getLogger("outlast.run.cause_rules").warning("warning: skipping invalid log rules: %s", problem)
     return CauseFile()
 
 

@@ -9,8 +9,8 @@ import functools
 import os
 from typing import Any
 
-from outlast.checkers import offline
-from outlast.run.lookup import LAST, RUN_FILE, directory_with, find_run
+from outlast._internal.drill.run.lookup import LAST, RUN_FILE, directory_with, find_run
+from outlast._internal.results.checkers import offline
 
 
 @functools.wraps(offline.check)

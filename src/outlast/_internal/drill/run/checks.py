@@ -7,8 +7,13 @@ from dataclasses import replace
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
-from outlast.checkers.definition import CHECKS as DECLARED
-from outlast.checkers.definition import (
+from outlast._internal.base.config import DrillSpec
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.extras import MissingExtraError, missing
+from outlast._internal.drill.workloads import WORKLOADS, traits
+from outlast._internal.drill.workloads.base import OwnProgram, Workload, as_workload
+from outlast._internal.results.checkers.definition import CHECKS as DECLARED
+from outlast._internal.results.checkers.definition import (
     CONSISTENCY,
     LIMITS,
     CheckDefinition,
@@ -17,15 +22,10 @@ from outlast.checkers.definition import (
     Terms,
     WorkloadTraits,
 )
-from outlast.config import DrillSpec
-from outlast.errors import ConfigError
-from outlast.extras import MissingExtraError, missing
-from outlast.workloads import WORKLOADS, traits
-from outlast.workloads.base import OwnProgram, Workload, as_workload
 
 if TYPE_CHECKING:
-    from outlast.checkers.base import Checker
-    from outlast.history.history import History
+    from outlast._internal.results.checkers.base import Checker
+    from outlast._internal.results.history.history import History
 
 __all__ = [
     "CONSISTENCY",
@@ -127,8 +127,8 @@ def make_checkers(terms: Terms) -> tuple[Checker, ...]:
     cluster manager's timeouts.
     """
     # imported lazily, because validating a drill does not need it
-    from outlast.checkers.combined import Combined
-    from outlast.checkers.fault_effects import FaultEffects
+    from outlast._internal.results.checkers.combined import Combined
+    from outlast._internal.results.checkers.fault_effects import FaultEffects
 
     parts: dict[tuple[str, str, str], dict[str, Checker]] = {}
     for check, workload in _chosen(terms):
@@ -154,7 +154,7 @@ def applied_limits(drill: DrillSpec) -> dict[str, Limit | None]:
 
 def measured_availability(drill: DrillSpec, history: History) -> float | None:
     """Return the run's availability, even if the drill sets no limit on it, or None if it cannot be measured."""
-    from outlast.history.op import NEVER
+    from outlast._internal.results.history.op import NEVER
 
     asked = replace(drill, checks={**drill.checks, "availability": 0})
     checkers = (each for each in make_checkers(Terms(asked, 0.0, 0, {})) if each.name == "availability")

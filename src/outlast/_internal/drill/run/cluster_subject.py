@@ -11,34 +11,34 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.checkers.availability.rejoin import back_in_service
-from outlast.checkers.base import Finding
-from outlast.checkers.overload import excused
-from outlast.clusters import lookup
-from outlast.clusters.observation import Observer
-from outlast.config import to_document
-from outlast.errors import AbortedError, ClusterError
-from outlast.history._features import STILL_WORKS, FeatureRecord
-from outlast.history.history import FaultRecord, excused_nodes
-from outlast.history.store import RECORDINGS
-from outlast.run._feature_watch import FeatureWatch
-from outlast.run._stored_configuration import known_secrets
-from outlast.run.aborted_runs import Unjudged, error_finding, store_unjudged
-from outlast.run.conclude import More, RunRecord, RunResult, RunStart, conclude, recover
-from outlast.run.live_feed import LiveFeed, announced
-from outlast.run.load import Load
-from outlast.run.loop import RunDriver, Subject, run_loop
-from outlast.run.overload_monitor import OwnWatch
-from outlast.run.permanent_faults import PermanentFaults
-from outlast.run.prepare import PreparedDrill
-from outlast.run.request import RunRequest
-from outlast.systems._kept_probes import keeping_probes
-from outlast.systems._supervisor import supervise_lab_tasks
-from outlast.systems.base import Cluster
-from outlast.systems.remote import CollectsLogs, require_sound_route
-from outlast.systems.safety import ConfinesLoad, GuardsFaults, within_limits
-from outlast.systems.wait import wait_for, wait_until_ready
-from outlast.timeout_scaling import unscaled
+from outlast._internal.base.config import to_document
+from outlast._internal.base.errors import AbortedError, ClusterError
+from outlast._internal.base.timeout_scaling import unscaled
+from outlast._internal.drill.run.aborted_runs import Unjudged, error_finding, store_unjudged
+from outlast._internal.drill.run.conclude import More, RunRecord, RunResult, RunStart, conclude, recover
+from outlast._internal.drill.run.feature_watch import FeatureWatch
+from outlast._internal.drill.run.live_feed import LiveFeed, announced
+from outlast._internal.drill.run.load import Load
+from outlast._internal.drill.run.loop import RunDriver, Subject, run_loop
+from outlast._internal.drill.run.overload_monitor import OwnWatch
+from outlast._internal.drill.run.permanent_faults import PermanentFaults
+from outlast._internal.drill.run.prepare import PreparedDrill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.drill.run.stored_configuration import known_secrets
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters.observation import Observer
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.kept_probes import keeping_probes
+from outlast._internal.lab.interfaces.remote import CollectsLogs, require_sound_route
+from outlast._internal.lab.interfaces.safety import ConfinesLoad, GuardsFaults, within_limits
+from outlast._internal.lab.interfaces.supervisor import supervise_lab_tasks
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
+from outlast._internal.results.checkers.availability.rejoin import back_in_service
+from outlast._internal.results.checkers.base import Finding
+from outlast._internal.results.checkers.overload import excused
+from outlast._internal.results.history.features import STILL_WORKS, FeatureRecord
+from outlast._internal.results.history.history import FaultRecord, excused_nodes
+from outlast._internal.results.history.store import RECORDINGS
 
 SEEN_TIMEOUT_S: Final = 3.0
 

@@ -8,16 +8,16 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast._secrets import redacted_log
-from outlast.clock import now_ns, seconds_between
-from outlast.history.cluster_logs import CLUSTER_LOGS, LOG_RULES, ClusterLogs, RunLogEntry
-from outlast.history.documents import JSON
-from outlast.history.history import FaultRecord, Said
-from outlast.run._stored_configuration import known_secrets
-from outlast.run.log_excerpts import folded_lines
-from outlast.run.node_logs import FOLDER
-from outlast.systems.base import Cluster
-from outlast.systems.remote import CollectsLogs
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.secrets import redacted_log
+from outlast._internal.drill.run.log_excerpts import folded_lines
+from outlast._internal.drill.run.node_logs import FOLDER
+from outlast._internal.drill.run.stored_configuration import known_secrets
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.remote import CollectsLogs
+from outlast._internal.results.history.cluster_logs import CLUSTER_LOGS, LOG_RULES, ClusterLogs, RunLogEntry
+from outlast._internal.results.history.history import FaultRecord, Said
 
 LINES_MAX: Final = 300
 """The maximum number of log lines for each node that are stored in a run's ``notes``, for its report."""

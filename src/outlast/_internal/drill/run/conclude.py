@@ -14,31 +14,53 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from outlast.checkers._lab_differences import difference_findings, unless_lacking, unless_replaced
-from outlast.checkers._own_failure import SUPERVISION, after_own_failure, noting_own_failure
-from outlast.checkers.availability.rejoin import last_healing_ns, whole_again_s
-from outlast.checkers.base import Checker, Finding, Verdict, run_checker, worst
-from outlast.checkers.causes._consistency import explained_consistently
-from outlast.checkers.definition import LIMITS, definition_of
-from outlast.checkers.fast_forward import with_fast_forward
-from outlast.checkers.fault_effects import unless_unhealed
-from outlast.checkers.overload import AsPlanned, excused
-from outlast.clock import now_ns, seconds_between, seconds_until, timestamp
-from outlast.clusters.health import wait_until_whole
-from outlast.clusters.stopped_members import start_stopped
-from outlast.clusters.versions import postgres_version, versions
-from outlast.config import DrillSpec, to_document
-from outlast.config._unstated import UNSTATED, unstated_keys
-from outlast.config.stored import stored_nodes
-from outlast.errors import ClusterError
-from outlast.history._connections import read_attempts
-from outlast.history._features import STILL_WORKS, FeatureRecord
-from outlast.history._lab_differences import LAB_GAP
-from outlast.history.changes import read_changes
-from outlast.history.differences import DIFFERENCES
-from outlast.history.documents import JSON
-from outlast.history.fast_forward import FAST_FORWARD
-from outlast.history.history import (
+from outlast._internal.base.clock import now_ns, seconds_between, seconds_until, timestamp
+from outlast._internal.base.config import DrillSpec, to_document
+from outlast._internal.base.config.stored import stored_nodes
+from outlast._internal.base.config.unstated import UNSTATED, unstated_keys
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.lab_differences import LAB_GAP
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.run.cause_rules import diagnostician_for, explained_again, logged_lines
+from outlast._internal.drill.run.checks import Terms, make_checkers, measured_availability, not_installed
+from outlast._internal.drill.run.collected_logs import collect_logs
+from outlast._internal.drill.run.differences import differences
+from outlast._internal.drill.run.final_read import final_reader, read_restored
+from outlast._internal.drill.run.node_logs import store_logs
+from outlast._internal.drill.run.operator import operator_actions
+from outlast._internal.drill.run.prepare import PreparedDrill, prepared_again, priorities
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.drill.run.stated_limits import unjudged_limits
+from outlast._internal.drill.run.stored_configuration import without_secrets
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.programs import ProgramRun, RunsProgram
+from outlast._internal.lab.clusters.health import wait_until_whole
+from outlast._internal.lab.clusters.stopped_members import start_stopped
+from outlast._internal.lab.clusters.versions import postgres_version, versions
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.remote import require_sound_route
+from outlast._internal.lab.routes.registry import outage_model
+from outlast._internal.results.checkers.availability.rejoin import last_healing_ns, whole_again_s
+from outlast._internal.results.checkers.base import Checker, Finding, Verdict, run_checker, worst
+from outlast._internal.results.checkers.causes.consistency import explained_consistently
+from outlast._internal.results.checkers.definition import LIMITS, definition_of
+from outlast._internal.results.checkers.fast_forward import with_fast_forward
+from outlast._internal.results.checkers.fault_effects import unless_unhealed
+from outlast._internal.results.checkers.lab_differences import (
+    difference_findings,
+    unless_lacking,
+    unless_replaced,
+)
+from outlast._internal.results.checkers.overload import AsPlanned, excused
+from outlast._internal.results.checkers.own_failure import SUPERVISION, after_own_failure, noting_own_failure
+from outlast._internal.results.history.changes import read_changes
+from outlast._internal.results.history.connections import read_attempts
+from outlast._internal.results.history.differences import DIFFERENCES
+from outlast._internal.results.history.fast_forward import FAST_FORWARD
+from outlast._internal.results.history.features import STILL_WORKS, FeatureRecord
+from outlast._internal.results.history.history import (
     FaultRecord,
     FinalRead,
     History,
@@ -48,30 +70,12 @@ from outlast.history.history import (
     Said,
     excused_nodes,
 )
-from outlast.history.lateness import Lateness
-from outlast.history.reading import read_ops
-from outlast.history.store import RECORDINGS, RunDocument, save_run
-from outlast.report.findings import finding_document
-from outlast.report.postgresql_version import UPGRADED_FROM
-from outlast.report.run_report import RunReport, run_report
-from outlast.routes.registry import outage_model
-from outlast.run._stored_configuration import without_secrets
-from outlast.run.cause_rules import diagnostician_for, explained_again, logged_lines
-from outlast.run.checks import Terms, make_checkers, measured_availability, not_installed
-from outlast.run.collected_logs import collect_logs
-from outlast.run.differences import differences
-from outlast.run.final_read import final_reader, read_restored
-from outlast.run.node_logs import store_logs
-from outlast.run.operator import operator_actions
-from outlast.run.prepare import PreparedDrill, prepared_again, priorities
-from outlast.run.request import RunRequest
-from outlast.run.stated_limits import unjudged_limits
-from outlast.systems.base import Cluster
-from outlast.systems.remote import require_sound_route
-from outlast.timeout_scaling import scaled
-from outlast.workloads import WORKLOADS
-from outlast.workloads._programs import ProgramRun, RunsProgram
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.results.history.lateness import Lateness
+from outlast._internal.results.history.reading import read_ops
+from outlast._internal.results.history.store import RECORDINGS, RunDocument, save_run
+from outlast._internal.results.report.findings import finding_document
+from outlast._internal.results.report.postgresql_version import UPGRADED_FROM
+from outlast._internal.results.report.run_report import RunReport, run_report
 
 CHECK_TIMEOUT_S: Final = 120.0
 

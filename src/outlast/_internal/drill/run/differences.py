@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from typing import TYPE_CHECKING
 
-from outlast.config import ClusterSpec
-from outlast.history.differences import SettingDifference
-from outlast.moved import moved_names
-from outlast.run.prepare import PreparedDrill
-from outlast.systems.base import Cluster
-from outlast.systems.defaults import RenderedSettings
-from outlast.systems.registry import system
-from outlast.systems.service import SERVICES
-from outlast.workloads import WORKLOADS
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.drill.run.prepare import PreparedDrill
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.defaults import RenderedSettings
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.service import SERVICES
+from outlast._internal.results.history.differences import SettingDifference
 
 
 def differences(cluster: Cluster, prepared: PreparedDrill) -> list[SettingDifference]:
@@ -42,7 +40,3 @@ def rendered_cluster(spec: ClusterSpec, running: Collection[str]) -> list[Render
     for service in spec.services:
         rendered += SERVICES[service.kind].rendered_settings(spec, service) if service.name in running else []
     return sorted(rendered, key=lambda settings: settings.table.rank)
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -5,39 +5,38 @@ from __future__ import annotations
 import contextlib
 from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from outlast.checkers.availability.growth import Growth
-from outlast.checkers.base import Checker
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters.observation import Observer
-from outlast.faults.base import Fault
-from outlast.faults.registry import fault
-from outlast.history.documents import JSON
-from outlast.history.history import FaultRecord, History
-from outlast.history.store import load_run
-from outlast.moved import moved_names
-from outlast.notify.notifier import notifying
-from outlast.report.load_end import LOAD_END, LoadEnd
-from outlast.run._unaided import PAST_LIMIT_S, POLL_S, ClientRecovery
-from outlast.run.cluster_subject import ClusterSubject
-from outlast.run.conclude import More, RunRecord, RunResult
-from outlast.run.load import Load
-from outlast.run.loop import RunDriver
-from outlast.run.manual_drill import BY_HAND, Bystander
-from outlast.run.manual_nemesis import ManualNemesis
-from outlast.run.nemesis import Nemesis
-from outlast.run.operator import operator
-from outlast.run.overload_monitor import OwnWatch
-from outlast.run.prepare import PreparedDrill
-from outlast.run.process_watch import ProcessWatch
-from outlast.run.recovery_watch import RecoveryWatch
-from outlast.run.request import RunRequest
-from outlast.run.resource_watch import ResourceWatch
-from outlast.systems.base import Cluster, OperatedByHand
-from outlast.systems.safety import adapted
-from outlast.units import NS_PER_S
-from outlast.workloads._programs import ProgramNotStartedError
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.faults.base import Fault
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.notify.notifier import notifying
+from outlast._internal.drill.run.cluster_subject import ClusterSubject
+from outlast._internal.drill.run.conclude import More, RunRecord, RunResult
+from outlast._internal.drill.run.load import Load
+from outlast._internal.drill.run.loop import RunDriver
+from outlast._internal.drill.run.manual_drill import BY_HAND, Bystander
+from outlast._internal.drill.run.manual_nemesis import ManualNemesis
+from outlast._internal.drill.run.nemesis import Nemesis
+from outlast._internal.drill.run.operator import operator
+from outlast._internal.drill.run.overload_monitor import OwnWatch
+from outlast._internal.drill.run.prepare import PreparedDrill
+from outlast._internal.drill.run.process_watch import ProcessWatch
+from outlast._internal.drill.run.recovery_watch import RecoveryWatch
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.drill.run.resource_watch import ResourceWatch
+from outlast._internal.drill.run.unaided import PAST_LIMIT_S, POLL_S, ClientRecovery
+from outlast._internal.drill.workloads.programs import ProgramNotStartedError
+from outlast._internal.lab.clusters.observation import Observer
+from outlast._internal.lab.interfaces.base import Cluster, OperatedByHand
+from outlast._internal.lab.interfaces.safety import adapted
+from outlast._internal.results.checkers.availability.growth import Growth
+from outlast._internal.results.checkers.base import Checker
+from outlast._internal.results.history.history import FaultRecord, History
+from outlast._internal.results.history.store import load_run
+from outlast._internal.results.report.load_end import LOAD_END, LoadEnd
 
 
 async def run_drill(
@@ -253,7 +252,3 @@ class _DrillDriver(RunDriver):
                 None if watch is None else watch.missing or None,
             ).to_document()
         return notes
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -14,31 +14,31 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from outlast.checkers._own_failure import noting_own_failure
-from outlast.checkers.base import Finding
-from outlast.clock import now_ns, timestamp
-from outlast.config import DrillSpec, WorkloadSpec, to_document
-from outlast.errors import ClusterError, ConfigError
-from outlast.files import last_lines
-from outlast.former_name import own_versions
-from outlast.history.history import History
-from outlast.history.reading import live_counts, read_ops
-from outlast.history.store import RECORDINGS, RunDocument
-from outlast.run.aborted_runs import error_finding, recorded_ops
-from outlast.run.checks import Terms, make_checkers
-from outlast.run.conclude import More, RunRecord, RunResult, RunStart, judge_and_store
-from outlast.run.loop import RunDriver, Subject, run_loop
-from outlast.run.request import RunRequest
-from outlast.run.stated_limits import judgeable
-from outlast.systems._supervisor import watch_process
-from outlast.systems.base import Progress
-from outlast.timeout_scaling import scaled, scaled_deadline_ns
-from outlast.workloads import WORKLOADS
-from outlast.workloads.base import with_defaults
-from outlast.workloads.config import WORKER_ENV, WorkerConfig
-from outlast.workloads.protocol_client import close_client
-from outlast.workloads.protocol_registry import client_for, factory_of, spoken
-from outlast.workloads.read_back import ExternalFinalRead
+from outlast._internal.base.clock import now_ns, timestamp
+from outlast._internal.base.config import DrillSpec, WorkloadSpec, to_document
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.base.files import last_lines
+from outlast._internal.base.former_name import own_versions
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.drill.run.aborted_runs import error_finding, recorded_ops
+from outlast._internal.drill.run.checks import Terms, make_checkers
+from outlast._internal.drill.run.conclude import More, RunRecord, RunResult, RunStart, judge_and_store
+from outlast._internal.drill.run.loop import RunDriver, Subject, run_loop
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.drill.run.stated_limits import judgeable
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.base import with_defaults
+from outlast._internal.drill.workloads.config import WORKER_ENV, WorkerConfig
+from outlast._internal.drill.workloads.protocol_client import close_client
+from outlast._internal.drill.workloads.protocol_registry import client_for, factory_of, spoken
+from outlast._internal.drill.workloads.read_back import ExternalFinalRead
+from outlast._internal.lab.interfaces.base import Progress
+from outlast._internal.lab.interfaces.supervisor import watch_process
+from outlast._internal.results.checkers.base import Finding
+from outlast._internal.results.checkers.own_failure import noting_own_failure
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.reading import live_counts, read_ops
+from outlast._internal.results.history.store import RECORDINGS, RunDocument
 
 PROTOCOLS: Final = tuple(dict.fromkeys(kind for _, kind in spoken()))
 DEFAULT_PROTOCOL: Final = {name: kind for (name, kind), factory in spoken().items() if factory.is_default}
@@ -152,7 +152,7 @@ class _SteadyLoad(RunDriver):
         recordings.mkdir(parents=True, exist_ok=True)
         self._config.write(path)
         with log.open("wb") as out:
-            argv = (sys.executable, "-m", "outlast.workloads.worker", str(path))
+            argv = (sys.executable, "-m", "outlast._internal.drill.workloads.worker", str(path))
             self._worker = await asyncio.create_subprocess_exec(
                 *argv, stdout=out, stderr=out, env={**WORKER_ENV, **os.environ}
             )

@@ -6,10 +6,10 @@ import asyncio
 from collections.abc import Callable, Collection, Sequence
 from typing import Final
 
-from outlast.clock import deadline_ns, now_ns
-from outlast.history.history import NodeObservation
-from outlast.systems._kept_probes import keeping_probes
-from outlast.systems.base import HasPrimary
+from outlast._internal.base.clock import deadline_ns, now_ns
+from outlast._internal.lab.interfaces.base import HasPrimary
+from outlast._internal.lab.interfaces.kept_probes import keeping_probes
+from outlast._internal.results.history.history import NodeObservation
 
 POLL_S: Final = 0.5
 """The interval between checks for a new primary.

@@ -7,14 +7,14 @@ from collections.abc import AsyncGenerator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import OutlastError
-from outlast.faults.base import End, Fault, Injection, Mechanism
-from outlast.faults.probes import booted_ns
-from outlast.history.history import Ending, FaultRecord
-from outlast.systems.base import Cluster
-from outlast.systems.safety import GuardsFaults
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.faults.base import End, Fault, Injection, Mechanism
+from outlast._internal.drill.faults.probes import booted_ns
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.safety import GuardsFaults
+from outlast._internal.results.history.history import Ending, FaultRecord
 
 PROBE_MAX_S: Final = 1.0
 PROBE_SHARE: Final = 0.1
@@ -71,7 +71,7 @@ async def explained(
     ``LEAKED`` means that a fault ended early for no known reason. It becomes ``INTERRUPTED`` if another fault or
     its healing explains the end, and ``RECOVERED`` if the host was reset, for example by a watchdog.
     """
-    from outlast.checkers.availability.rejoin import (
+    from outlast._internal.results.checkers.availability.rejoin import (
         WIRES,  # imported lazily: the module loads numpy, which `inject` does not need
     )
 

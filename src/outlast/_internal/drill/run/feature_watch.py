@@ -12,19 +12,19 @@ from collections.abc import AsyncIterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.checkers.overload import outage_grace_s
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import ClusterError
-from outlast.faults._losses import takes_only_its_targets
-from outlast.faults.registry import FAULTS
-from outlast.history._features import FeatureRecord, FeatureState
-from outlast.history.history import FaultRecord
-from outlast.routes.registry import outage_model
-from outlast.run.overload_monitor import OwnWatch
-from outlast.systems._features import ShowsFeatures
-from outlast.systems.base import Cluster, HasPrimary
-from outlast.systems.wait import wait_for
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.faults.losses import takes_only_its_targets
+from outlast._internal.drill.faults.registry import FAULTS
+from outlast._internal.drill.run.overload_monitor import OwnWatch
+from outlast._internal.lab.interfaces.base import Cluster, HasPrimary
+from outlast._internal.lab.interfaces.features import ShowsFeatures
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.lab.routes.registry import outage_model
+from outlast._internal.results.checkers.overload import outage_grace_s
+from outlast._internal.results.history.features import FeatureRecord, FeatureState
+from outlast._internal.results.history.history import FaultRecord
 
 FIRST_PROBE_TIMEOUT_S: Final = 5.0
 PAUSE_S_MIN: Final = 0.25

@@ -12,15 +12,15 @@ from functools import reduce
 from pathlib import Path
 from typing import Final
 
-from outlast.config import DrillSpec
-from outlast.errors import UnavailableError
-from outlast.history.history import FaultRecord, FinalRead, RestoredRead
-from outlast.routes.registry import own_route
-from outlast.systems.base import Cluster, Progress
-from outlast.workloads import WORKLOADS
-from outlast.workloads.base import FinishedLoad, ReadsRestores, Workload
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.routed import RoutedWorkload
+from outlast._internal.base.config import DrillSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.base import FinishedLoad, ReadsRestores, Workload
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.routed import RoutedWorkload
+from outlast._internal.lab.interfaces.base import Cluster, Progress
+from outlast._internal.lab.routes.registry import own_route
+from outlast._internal.results.history.history import FaultRecord, FinalRead, RestoredRead
 
 _RESTORABLE: Final = "restorable"
 

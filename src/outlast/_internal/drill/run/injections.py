@@ -14,20 +14,20 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from outlast.clock import now_ns, seconds_between, seconds_until
-from outlast.errors import ClusterError, OutlastError, StalledError
-from outlast.faults import journal
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism
-from outlast.faults.fast_forward import skip_detection
-from outlast.faults.targets import aimed_params, resolve
-from outlast.history.documents import JSON
-from outlast.history.fast_forward import FAST_FORWARD, DetectionSkip
-from outlast.history.history import POWER_LOSS, Ending, FaultRecord
-from outlast.run.fault_watch import ends, explained, interruption
-from outlast.systems._supervisor import supervised_task
-from outlast.systems.base import Cluster
-from outlast.systems.safety import adapted
-from outlast.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.base.clock import now_ns, seconds_between, seconds_until
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError, OutlastError, StalledError
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, Mechanism
+from outlast._internal.drill.faults.fast_forward import skip_detection
+from outlast._internal.drill.faults.targets import aimed_params, resolve
+from outlast._internal.drill.run.fault_watch import ends, explained, interruption
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.safety import adapted
+from outlast._internal.lab.interfaces.supervisor import supervised_task
+from outlast._internal.results.history.fast_forward import FAST_FORWARD, DetectionSkip
+from outlast._internal.results.history.history import POWER_LOSS, Ending, FaultRecord
 
 POLL_S: Final = 0.1
 HEAL_TIMEOUT_S: Final = 60.0

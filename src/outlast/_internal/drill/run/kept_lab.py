@@ -9,19 +9,19 @@ from contextvars import ContextVar
 from dataclasses import dataclass, fields
 from typing import Final
 
-from outlast.clusters import lifecycle, lookup
-from outlast.clusters.removal import take_down
-from outlast.config import ClusterSpec, DrillSpec
-from outlast.errors import ClusterError, OutlastError
-from outlast.faults import journal
-from outlast.faults.base import Fault
-from outlast.faults.registry import TRACELESS, fault
-from outlast.hosts.base import Lab
-from outlast.run.injections import OPERATIONS
-from outlast.run.load import CLIENT_HOST
-from outlast.systems.base import Cluster, Progress
-from outlast.systems.registry import system
-from outlast.systems.system import ClusterState
+from outlast._internal.base.config import ClusterSpec, DrillSpec
+from outlast._internal.base.errors import ClusterError, OutlastError
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import Fault
+from outlast._internal.drill.faults.registry import TRACELESS, fault
+from outlast._internal.drill.run.injections import OPERATIONS
+from outlast._internal.drill.run.load import CLIENT_HOST
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.clusters.removal import take_down
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces.base import Cluster, Progress
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.system import ClusterState
 
 RUNS_MAX: Final = 50
 """The maximum number of runs on one lab.

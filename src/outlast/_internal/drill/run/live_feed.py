@@ -1,4 +1,4 @@
-"""Publishes the live status of a run, in the file that ``outlast.history.live`` reads.
+"""Publishes the live status of a run, in the file that ``results.history.live`` reads.
 
 An update runs twice a second (less often during an assessment) in a separate thread.
 It reads the operation counts from the memory-mapped files that the workload's workers write, and replaces the
@@ -18,18 +18,18 @@ from typing import Final
 
 import numpy as np
 
-from outlast._polling import SAVES_CPU, poll_interval_s
-from outlast.checkers.base import Checker
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import HistoryError
-from outlast.files import write_atomic
-from outlast.history.history import FaultRecord
-from outlast.history.live import FILE, POINTER, Live, LiveFault
-from outlast.history.live_samples import SampleWriter
-from outlast.history.reading import LiveCounts, live_counts, recent_latencies_ms
-from outlast.hosts.base import Lab
-from outlast.run.live_outage import OutageMeter
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.base.polling import SAVES_CPU, poll_interval_s
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.run.live_outage import OutageMeter
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.results.checkers.base import Checker
+from outlast._internal.results.history.history import FaultRecord
+from outlast._internal.results.history.live import FILE, POINTER, Live, LiveFault
+from outlast._internal.results.history.live_samples import SampleWriter
+from outlast._internal.results.history.reading import LiveCounts, live_counts, recent_latencies_ms
 
 PUBLISH_S: Final = 0.5
 _UNWATCHED_PAUSE_NS: Final = 5 * NS_PER_S

@@ -11,19 +11,19 @@ from pathlib import Path
 
 import numpy as np
 
-from outlast.checkers._programs.downtime import ProgramOutage
-from outlast.checkers.availability.outage import OPEN_NS_MIN, Outage, longest_gap
-from outlast.checkers.availability.requests import REQUESTS, Access, OnRequests, Requests
-from outlast.checkers.base import Checker
-from outlast.checkers.combined import Combined
-from outlast.checkers.durability.writes import acks_of
-from outlast.clock import seconds_between
-from outlast.history._programs import commit_function
-from outlast.history.access import writes
-from outlast.history.history import History
-from outlast.history.op import NEVER, Ops
-from outlast.history.reading import read_recent, recordings
-from outlast.run.load import is_probe_name
+from outlast._internal.base.clock import seconds_between
+from outlast._internal.drill.run.load import is_probe_name
+from outlast._internal.results.checkers.availability.outage import OPEN_NS_MIN, Outage, longest_gap
+from outlast._internal.results.checkers.availability.requests import REQUESTS, Access, OnRequests, Requests
+from outlast._internal.results.checkers.base import Checker
+from outlast._internal.results.checkers.combined import Combined
+from outlast._internal.results.checkers.durability.writes import acks_of
+from outlast._internal.results.checkers.programs.downtime import ProgramOutage
+from outlast._internal.results.history.access import writes
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import NEVER, Ops
+from outlast._internal.results.history.programs import commit_function
+from outlast._internal.results.history.reading import read_recent, recordings
 
 _PROGRAM_PAUSE_NS = 3 * OPEN_NS_MIN
 """The shortest gap between the commits of a user's program that ``_Meter.advance`` treats as a possible outage.

@@ -13,30 +13,29 @@ import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
+from typing import Final, Protocol, runtime_checkable
 
-from outlast._polling import SAVES_CPU
-from outlast.clock import now_ns
-from outlast.config import WorkloadSpec
-from outlast.errors import ClusterError, HarnessError, HostError
-from outlast.files import last_lines
-from outlast.history._connections import ConnectionWatch
-from outlast.history.reading import live_counts
-from outlast.hosts.base import Host, Program
-from outlast.hosts.netns.host import NetnsHost
-from outlast.hosts.state import runs_folder
-from outlast.moved import moved_names
-from outlast.systems.base import Cluster
-from outlast.systems.credentials import PASSFILE
-from outlast.systems.safety import ConfinesLoad
-from outlast.timeout_scaling import scaled, scaled_deadline_ns
-from outlast.workloads import WORKLOADS
-from outlast.workloads._programs import ProgramRun, RunsProgram
-from outlast.workloads._worker_process import WorkerProcess
-from outlast.workloads.base import Companion, LoadContext, Workload
-from outlast.workloads.config import CLIENT_HOST as CLIENT_HOST
-from outlast.workloads.config import WORKER_ENV, WorkerConfig
-from outlast.workloads.traits import has_writes
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config import WorkloadSpec
+from outlast._internal.base.errors import ClusterError, HarnessError, HostError
+from outlast._internal.base.files import last_lines
+from outlast._internal.base.polling import SAVES_CPU
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.base import Companion, LoadContext, Workload
+from outlast._internal.drill.workloads.config import CLIENT_HOST as CLIENT_HOST
+from outlast._internal.drill.workloads.config import WORKER_ENV, WorkerConfig
+from outlast._internal.drill.workloads.programs import ProgramRun, RunsProgram
+from outlast._internal.drill.workloads.traits import has_writes
+from outlast._internal.drill.workloads.worker_process import WorkerProcess
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.hosts.netns.host import NetnsHost
+from outlast._internal.lab.hosts.state import runs_folder
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.credentials import PASSFILE
+from outlast._internal.lab.interfaces.safety import ConfinesLoad
+from outlast._internal.results.history.connections import ConnectionWatch
+from outlast._internal.results.history.reading import live_counts
 
 FIRST_ACK_TIMEOUT_S: Final = Workload.first_ack_timeout_s
 STOP_MARGIN_S: Final = 10.0
@@ -364,7 +363,3 @@ def _usage(line: str) -> tuple[int, Usage]:
     fields = rest.rpartition(")")[2].split()
     ticks, pages = sum(map(int, fields[11:15])), int(fields[21])
     return int(pid), Usage(ticks / os.sysconf("SC_CLK_TCK"), pages * os.sysconf("SC_PAGE_SIZE"))
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -14,15 +14,15 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 
-from outlast._secrets import redacted_log
-from outlast.checkers.causes.rules import CauseRule
-from outlast.clock import now_ns
-from outlast.clusters.service_registry import log_files
-from outlast.config.traits import TRAITS
-from outlast.history.history import FaultRecord, Said
-from outlast.run._stored_configuration import known_secrets
-from outlast.systems.base import Cluster
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config.traits import TRAITS
+from outlast._internal.base.secrets import redacted_log
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.run.stored_configuration import known_secrets
+from outlast._internal.lab.clusters.service_registry import log_files
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.checkers.causes.rules import CauseRule
+from outlast._internal.results.history.history import FaultRecord, Said
 
 SAID_MAX: Final = 400
 """The maximum number of notable log lines, such as errors and promotions, to keep for a run.

@@ -8,8 +8,8 @@ import re
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.hosts.state import run_folder, run_folders, runs_folder
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.lab.hosts.state import run_folder, run_folders, runs_folder
 
 LAST: Final = "last"
 RUN_FILE: Final = "run.json"

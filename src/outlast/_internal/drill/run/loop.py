@@ -19,9 +19,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.clock import now_ns
-from outlast.errors import (
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import (
     AbortedError,
     ClusterError,
     ConfigError,
@@ -29,13 +28,14 @@ from outlast.errors import (
     TooBusyError,
     UnavailableError,
 )
-from outlast.history.history import FaultRecord
-from outlast.history.store import RECORDINGS
-from outlast.run._own_logs import store_own_logs
-from outlast.run.conclude import More, RunRecord, RunResult
-from outlast.systems._kept_probes import keeping_probes
-from outlast.systems._supervisor import OwnFailureError, RunSupervisor
-from outlast.systems.base import Progress
+from outlast._internal.drill.run.conclude import More, RunRecord, RunResult
+from outlast._internal.drill.run.own_logs import store_own_logs
+from outlast._internal.lab.interfaces.base import Progress
+from outlast._internal.lab.interfaces.kept_probes import keeping_probes
+from outlast._internal.lab.interfaces.supervisor import OwnFailureError, RunSupervisor
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.history.history import FaultRecord
+from outlast._internal.results.history.store import RECORDINGS
 
 
 class RunDriver(ABC):

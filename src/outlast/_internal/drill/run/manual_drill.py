@@ -7,15 +7,15 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters.observation import Observer
-from outlast.config import DrillSpec, stored_drill
-from outlast.errors import ConfigError
-from outlast.history.documents import JSON
-from outlast.history.history import FaultRecord
-from outlast.run.load import Load
-from outlast.systems.base import Cluster
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.config import DrillSpec, stored_drill
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.run.load import Load
+from outlast._internal.lab.clusters.observation import Observer
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.history.history import FaultRecord
 
 BY_HAND: Final = "by-hand"
 POLL_S: Final = 0.1

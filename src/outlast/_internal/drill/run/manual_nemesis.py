@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Sequence
 
-from outlast.clock import seconds_until
-from outlast.history.history import FaultRecord
-from outlast.run.injections import Injections
+from outlast._internal.base.clock import seconds_until
+from outlast._internal.drill.run.injections import Injections
+from outlast._internal.results.history.history import FaultRecord
 
 
 class ManualNemesis:

@@ -12,22 +12,22 @@ import random
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import Final, Protocol, TypeVar, cast, runtime_checkable
 
-from outlast.clock import now_ns, seconds_until
-from outlast.errors import ClusterError, OutlastError
-from outlast.faults.base import Fault
-from outlast.faults.journal import RETRY_S
-from outlast.faults.registry import fault
-from outlast.faults.targets import resolve
-from outlast.history.history import FaultRecord
-from outlast.run._unaided import is_repeat_of
-from outlast.run.failover_wait import Observed, new_primary
-from outlast.run.injections import Injections, OpenInjection
-from outlast.run.plan import PlannedInjection, step_rng
-from outlast.systems.base import Cluster, HasPrimary
-from outlast.systems.registry import is_external, system
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import unscaled
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns, seconds_until
+from outlast._internal.base.errors import ClusterError, OutlastError
+from outlast._internal.base.timeout_scaling import unscaled
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.faults.base import Fault
+from outlast._internal.drill.faults.journal import RETRY_S
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.drill.run.failover_wait import Observed, new_primary
+from outlast._internal.drill.run.injections import Injections, OpenInjection
+from outlast._internal.drill.run.plan import PlannedInjection, step_rng
+from outlast._internal.drill.run.unaided import is_repeat_of
+from outlast._internal.lab.interfaces.base import Cluster, HasPrimary
+from outlast._internal.lab.interfaces.registry import is_external, system
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.results.history.history import FaultRecord
 
 FAILOVER_GRACE_S: Final = 15.0
 

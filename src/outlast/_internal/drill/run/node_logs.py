@@ -6,10 +6,10 @@ import contextlib
 from pathlib import Path
 from typing import Final
 
-from outlast._secrets import redacted_log
-from outlast.clusters.service_registry import log_files
-from outlast.run._stored_configuration import known_secrets, store_configuration
-from outlast.systems.base import Cluster
+from outlast._internal.base.secrets import redacted_log
+from outlast._internal.drill.run.stored_configuration import known_secrets, store_configuration
+from outlast._internal.lab.clusters.service_registry import log_files
+from outlast._internal.lab.interfaces.base import Cluster
 
 FOLDER: Final = "logs"
 LOG_BYTES_MAX: Final = 1 << 20

@@ -6,11 +6,11 @@ import contextlib
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
-from outlast.history.operator_actions import OperatorAction
-from outlast.systems._supervisor import lab_task
-from outlast.systems.base import Cluster, OperatedByHand
-from outlast.systems.operator_log import recorded
-from outlast.systems.service import SERVICES
+from outlast._internal.lab.interfaces.base import Cluster, OperatedByHand
+from outlast._internal.lab.interfaces.operator_log import recorded
+from outlast._internal.lab.interfaces.service import SERVICES
+from outlast._internal.lab.interfaces.supervisor import lab_task
+from outlast._internal.results.history.operator_actions import OperatorAction
 
 
 def script_folders(cluster: Cluster) -> list[Path]:

@@ -13,10 +13,10 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import now_ns, seconds_between
-from outlast.history.lateness import Lateness
-from outlast.systems._supervisor import supervised_task
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.lab.interfaces.supervisor import supervised_task
+from outlast._internal.results.history.lateness import Lateness
 
 TICK_S: Final = 0.1
 SAMPLE_NS: Final = NS_PER_S

@@ -6,9 +6,9 @@ import contextlib
 from collections.abc import Sequence
 from pathlib import Path
 
-from outlast._secrets import redacted_log
-from outlast.run.node_logs import FOLDER, end_of
-from outlast.systems._supervisor import RunSupervisor
+from outlast._internal.base.secrets import redacted_log
+from outlast._internal.drill.run.node_logs import FOLDER, end_of
+from outlast._internal.lab.interfaces.supervisor import RunSupervisor
 
 
 def store_own_logs(supervisor: RunSupervisor, folder: Path, secrets: Sequence[str]) -> None:

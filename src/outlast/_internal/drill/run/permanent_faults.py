@@ -11,18 +11,18 @@ from collections.abc import AsyncIterator, Callable, Collection
 from pathlib import Path
 from typing import Final
 
-from outlast.clusters.service_registry import start_member
-from outlast.config import DrillSpec
-from outlast.config.operator import turned_off
-from outlast.errors import ConfigError, OutlastError
-from outlast.faults import journal
-from outlast.faults.base import Fault, Mechanism
-from outlast.faults.registry import fault
-from outlast.run.injections import HEAL_TIMEOUT_S, OpenInjection
-from outlast.run.operator import script_folders
-from outlast.systems.base import Cluster
-from outlast.systems.operator_log import Restrictions, restricted
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import DrillSpec
+from outlast._internal.base.config.operator import turned_off
+from outlast._internal.base.errors import ConfigError, OutlastError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import Fault, Mechanism
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.run.injections import HEAL_TIMEOUT_S, OpenInjection
+from outlast._internal.drill.run.operator import script_folders
+from outlast._internal.lab.clusters.service_registry import start_member
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.operator_log import Restrictions, restricted
 
 _ENDS_PROCESSES: Final = frozenset({"process_kill", "process_stop"})
 """Faults that act only once but may have ``heal: never``, because the process stays down until it is restarted."""

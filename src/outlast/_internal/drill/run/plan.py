@@ -6,14 +6,14 @@ import random
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from outlast.config import DrillSpec, TimelineEntry
-from outlast.errors import ConfigError
-from outlast.faults._losses import LOSSES
-from outlast.faults.base import with_defaults
-from outlast.faults.registry import fault
-from outlast.faults.targets import check_link_target
-from outlast.history.documents import JSON
-from outlast.registry import warn_of_broken_plugins
+from outlast._internal.base.config import DrillSpec, TimelineEntry
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.registry import warn_of_broken_plugins
+from outlast._internal.drill.faults.base import with_defaults
+from outlast._internal.drill.faults.losses import LOSSES
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.faults.targets import check_link_target
 
 
 @dataclass(frozen=True, slots=True)

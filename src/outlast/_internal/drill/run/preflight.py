@@ -9,16 +9,16 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from outlast.clusters import lifecycle
-from outlast.clusters.capability_stub import unstarted
-from outlast.config import ClusterSpec, check_targets
-from outlast.errors import ConfigError
-from outlast.faults.base import Mechanism
-from outlast.faults.registry import fault
-from outlast.run.load import CLIENT_HOST
-from outlast.run.prepare import PlannedDrill, check_workloads, prepare_drill
-from outlast.systems.base import HasServers
-from outlast.systems.registry import system
+from outlast._internal.base.config import ClusterSpec, check_targets
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.base import Mechanism
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.run.load import CLIENT_HOST
+from outlast._internal.drill.run.prepare import PlannedDrill, check_workloads, prepare_drill
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.clusters.capability_stub import unstarted
+from outlast._internal.lab.interfaces.base import HasServers
+from outlast._internal.lab.interfaces.registry import system
 
 
 def preflight(planned: PlannedDrill, spec: ClusterSpec, *, is_up: bool = False) -> None:

@@ -9,28 +9,28 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 
-from outlast.checkers.base import Checker
-from outlast.config import ClusterSpec, DrillSpec, NodeSpec
-from outlast.config._imported import require_own_manager
-from outlast.config.document import did_you_mean, dotted
-from outlast.config.drill import check_targets
-from outlast.config.until import until_conflict
-from outlast.errors import ConfigError, UnavailableError, UnsuitableError
-from outlast.faults.fast_forward import unavailable_reason
-from outlast.faults.registry import fault
-from outlast.history.fast_forward import FAST_FORWARD
-from outlast.routes.registry import outage_model, own_route
-from outlast.run.checks import Terms, make_checkers, missing_checker_extra, validate_checks
-from outlast.run.final_read import check_restorable
-from outlast.run.permanent_faults import check_permanent
-from outlast.run.plan import PlannedInjection, make_plan
-from outlast.run.stated_limits import check_limits_on
-from outlast.run.timeline_fit import check_timeline_fits
-from outlast.systems.base import CAPABILITIES, Cluster
-from outlast.systems.registry import system
-from outlast.systems.safety import HasSafetyLimits
-from outlast.workloads import WORKLOADS
-from outlast.workloads._programs import RunsProgram
+from outlast._internal.base.config import ClusterSpec, DrillSpec, NodeSpec
+from outlast._internal.base.config.document import did_you_mean, dotted
+from outlast._internal.base.config.drill import check_targets
+from outlast._internal.base.config.imported import require_own_manager
+from outlast._internal.base.config.until import until_conflict
+from outlast._internal.base.errors import ConfigError, UnavailableError, UnsuitableError
+from outlast._internal.drill.faults.fast_forward import unavailable_reason
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.run.checks import Terms, make_checkers, missing_checker_extra, validate_checks
+from outlast._internal.drill.run.final_read import check_restorable
+from outlast._internal.drill.run.permanent_faults import check_permanent
+from outlast._internal.drill.run.plan import PlannedInjection, make_plan
+from outlast._internal.drill.run.stated_limits import check_limits_on
+from outlast._internal.drill.run.timeline_fit import check_timeline_fits
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.programs import RunsProgram
+from outlast._internal.lab.interfaces.base import CAPABILITIES, Cluster
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.safety import HasSafetyLimits
+from outlast._internal.lab.routes.registry import outage_model, own_route
+from outlast._internal.results.checkers.base import Checker
+from outlast._internal.results.history.fast_forward import FAST_FORWARD
 
 
 @dataclass(frozen=True, slots=True)

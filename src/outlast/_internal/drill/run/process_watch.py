@@ -5,17 +5,16 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
+from typing import Final, Protocol, runtime_checkable
 
-from outlast.clock import now_ns
-from outlast.errors import OutlastError
-from outlast.history.history import Said
-from outlast.hosts.base import Host, ProcessInfo
-from outlast.moved import moved_names
-from outlast.run.log_excerpts import LineGroups
-from outlast.systems._supervisor import supervised_task
-from outlast.systems.base import Cluster
-from outlast.systems.wait import stop_polling
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.drill.run.log_excerpts import LineGroups
+from outlast._internal.lab.hosts.base import Host, ProcessInfo
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.supervisor import supervised_task
+from outlast._internal.lab.interfaces.wait import stop_polling
+from outlast._internal.results.history.history import Said
 
 LOG: Final = "processes"
 EVERY_S: Final = 1.0
@@ -84,7 +83,3 @@ class ProcessWatch:
             for key in sorted(now.keys() & before.keys()):
                 self._groups.add(Said(now_ns(), host.name, LOG, now[key]))
             before = now
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

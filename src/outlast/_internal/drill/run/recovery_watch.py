@@ -10,13 +10,13 @@ import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from outlast._polling import poll_interval_s
-from outlast.checkers.availability.rejoin import back_in_service
-from outlast.clock import now_ns
-from outlast.clusters.observation import Observer
-from outlast.history.history import FaultRecord, NodeObservation
-from outlast.systems.base import Cluster
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.polling import poll_interval_s
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.lab.clusters.observation import Observer
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.checkers.availability.rejoin import back_in_service
+from outlast._internal.results.history.history import FaultRecord, NodeObservation
 
 STEADY_NS: Final = NS_PER_S
 """How long every node must keep its role before the cluster can count as recovered, in nanoseconds."""

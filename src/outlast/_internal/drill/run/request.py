@@ -7,12 +7,12 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from outlast.clusters import lifecycle, lookup
-from outlast.config import ClusterSpec, split_overrides
-from outlast.config._imported import require_own_manager
-from outlast.hosts.state import new_run_folder
-from outlast.systems.base import Cluster
-from outlast.systems.safety import in_use
+from outlast._internal.base.config import ClusterSpec, split_overrides
+from outlast._internal.base.config.imported import require_own_manager
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.hosts.state import new_run_folder
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.safety import in_use
 
 
 def _ignore(_text: str) -> None:

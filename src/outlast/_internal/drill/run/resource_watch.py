@@ -9,14 +9,14 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.errors import HostError
-from outlast.history.history import TOOL, ResourceSample
-from outlast.hosts.base import Host, Program
-from outlast.run.load import Load
-from outlast.systems._supervisor import supervised_task
-from outlast.systems.base import Cluster, HasMembers, Killable
-from outlast.systems.wait import stop_polling
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.run.load import Load
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.interfaces.base import Cluster, HasMembers, Killable
+from outlast._internal.lab.interfaces.supervisor import supervised_task
+from outlast._internal.lab.interfaces.wait import stop_polling
+from outlast._internal.results.history.history import TOOL, ResourceSample
 
 PAUSE_S_MIN: Final = 2.0
 SAMPLES_MAX: Final = 5_000

@@ -7,18 +7,18 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.causes.cause import Cause, SettingChange
-from outlast.checkers.causes.rules import CauseRule
-from outlast.checkers.definition import definition_of
-from outlast.config.loader import stored_drill
-from outlast.config.stored import stored_cluster
-from outlast.config.traits import traits_of
-from outlast.history.assessment import FindingKind
-from outlast.history.store import RunDocument
-from outlast.systems.assessment import ObservedSymptom
-from outlast.systems.defaults import normalized_value
-from outlast.systems.registry import SYSTEMS
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.base.config.stored import stored_cluster
+from outlast._internal.base.config.traits import traits_of
+from outlast._internal.lab.interfaces.assessment import ObservedSymptom
+from outlast._internal.lab.interfaces.defaults import normalized_value
+from outlast._internal.lab.interfaces.registry import SYSTEMS
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.causes.cause import Cause, SettingChange
+from outlast._internal.results.checkers.causes.rules import CauseRule
+from outlast._internal.results.checkers.definition import definition_of
+from outlast._internal.results.history.assessment import FindingKind
+from outlast._internal.results.history.store import RunDocument
 
 _NO_PRIMARY: Final = (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY)
 _KINDS: Final[Mapping[str | None, tuple[FindingKind, ...]]] = {
@@ -50,7 +50,9 @@ def with_setting_change(
     try:
         return replace(finding, cause=_advised(finding, finding.cause, rule, document, settings or {}))
     except Exception as error:  # noqa: BLE001 - a run and its verdict must not be lost to a suggestion
-        logging.getLogger(__name__).debug("cannot suggest a change for %s: %r", finding.name, error)
+        logging.getLogger("outlast.run.setting_changes").debug(
+            "cannot suggest a change for %s: %r", finding.name, error
+        )
         return finding
 
 

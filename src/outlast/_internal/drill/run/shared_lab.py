@@ -14,16 +14,16 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.clusters import lookup
-from outlast.config import ClusterSpec, DrillSpec
-from outlast.errors import ClusterError, OutlastError
-from outlast.faults import journal
-from outlast.faults.registry import TRACELESS
-from outlast.run.kept_lab import KeptLab, faults_of
-from outlast.systems._kept_probes import keeping_probes
-from outlast.systems.base import Cluster, Progress, Role
-from outlast.systems.registry import system
-from outlast.systems.system import ClusterState
+from outlast._internal.base.config import ClusterSpec, DrillSpec
+from outlast._internal.base.errors import ClusterError, OutlastError
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.registry import TRACELESS
+from outlast._internal.drill.run.kept_lab import KeptLab, faults_of
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.interfaces.base import Cluster, Progress, Role
+from outlast._internal.lab.interfaces.kept_probes import keeping_probes
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.system import ClusterState
 
 _MOVES: Final = ("switchover", "failover")
 

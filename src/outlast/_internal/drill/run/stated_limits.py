@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Final
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.definition import CHECKS, LIMITS, Limit
-from outlast.config import ClusterSpec, DrillSpec
-from outlast.config.traits import systems_with
-from outlast.errors import UnavailableError
-from outlast.run.checks import can_judge
-from outlast.workloads import WORKLOADS
+from outlast._internal.base.config import ClusterSpec, DrillSpec
+from outlast._internal.base.config.traits import systems_with
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.drill.run.checks import can_judge
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.definition import CHECKS, LIMITS, Limit
 
 UNJUDGED: Final = "limits"
 """The name of the finding which reports that a limit was not checked."""

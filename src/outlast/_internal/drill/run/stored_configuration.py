@@ -8,12 +8,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from outlast._secrets import redacted, redacted_value, secrets_in
-from outlast.clusters.service_registry import service_of
-from outlast.config.serialise import to_document
-from outlast.history.store import CONFIG_FOLDER, RunDocument
-from outlast.systems._configuration import patterns_of
-from outlast.systems.base import Cluster
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.secrets import redacted, redacted_value, secrets_in
+from outlast._internal.lab.clusters.service_registry import service_of
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.configuration import patterns_of
+from outlast._internal.results.history.store import CONFIG_FOLDER, RunDocument
 
 FILE_BYTES_MAX: Final = 1 << 20
 

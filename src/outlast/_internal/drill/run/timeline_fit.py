@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from outlast.clusters.capability_stub import unstarted
-from outlast.config import DrillSpec, TimelineEntry
-from outlast.errors import UnavailableError, UnsuitableError
-from outlast.faults.base import with_defaults
-from outlast.faults.registry import fault
-from outlast.faults.scope import Scope
-from outlast.faults.target_validation import check_injection
-from outlast.run.load import CLIENT_HOST
-from outlast.systems.base import Cluster
-from outlast.systems.safety import ConfinesLoad, adapted
+from outlast._internal.base.config import DrillSpec, TimelineEntry
+from outlast._internal.base.errors import UnavailableError, UnsuitableError
+from outlast._internal.drill.faults.base import with_defaults
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.drill.faults.target_validation import check_injection
+from outlast._internal.drill.run.load import CLIENT_HOST
+from outlast._internal.lab.clusters.capability_stub import unstarted
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.safety import ConfinesLoad, adapted
 
 
 def check_timeline_fits(drill: DrillSpec, cluster: Cluster, first_primary: str | None) -> None:

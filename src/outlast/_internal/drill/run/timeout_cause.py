@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from outlast.checkers.causes.cause import Cause, SettingChange
-from outlast.config import ClusterSpec, load_drill
-from outlast.history.assessment import FindingKind
-from outlast.systems.assessment import ObservedSymptom
-from outlast.systems.base import OutageModel
-from outlast.systems.registry import system
+from outlast._internal.base.config import ClusterSpec, load_drill
+from outlast._internal.lab.interfaces.assessment import ObservedSymptom
+from outlast._internal.lab.interfaces.base import OutageModel
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.checkers.causes.cause import Cause, SettingChange
+from outlast._internal.results.history.assessment import FindingKind
 
 TIMEOUTS_EXCEED_LIMIT: Final = "timeouts-exceed-limit"
 """The ID of the cause that ``timeout_cause`` returns.

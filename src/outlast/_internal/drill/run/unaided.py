@@ -10,17 +10,17 @@ import asyncio
 from collections.abc import Sequence
 from typing import Final
 
-from outlast._polling import poll_interval_s
-from outlast.checkers.availability.outage import Outage
-from outlast.checkers.base import Checker
-from outlast.checkers.combined import innermost
-from outlast.checkers.overload import outage_grace_s
-from outlast.clock import now_ns, seconds_between
-from outlast.history.history import FaultRecord
-from outlast.run.load import Load
-from outlast.run.overload_monitor import OwnWatch
-from outlast.run.plan import PlannedInjection
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.polling import poll_interval_s
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.run.load import Load
+from outlast._internal.drill.run.overload_monitor import OwnWatch
+from outlast._internal.drill.run.plan import PlannedInjection
+from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.checkers.base import Checker
+from outlast._internal.results.checkers.combined import innermost
+from outlast._internal.results.checkers.overload import outage_grace_s
+from outlast._internal.results.history.history import FaultRecord
 
 PAST_LIMIT_S: Final = 2.0
 """How long to wait for an outage to end after it has exceeded its limit."""

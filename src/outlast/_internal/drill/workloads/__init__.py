@@ -2,10 +2,9 @@
 
 from typing import Any
 
-from outlast.moved import moved_names
-from outlast.registry import Registry, missing_members
-from outlast.workloads.base import Invocation, Options, OwnProgram, Workload, as_workload
-from outlast.workloads.config import WorkerConfig, split
+from outlast._internal.base.registry import Registry, missing_members
+from outlast._internal.drill.workloads.base import Invocation, Options, OwnProgram, Workload, as_workload
+from outlast._internal.drill.workloads.config import WorkerConfig, split
 
 __all__ = ["WORKLOADS", "Invocation", "Options", "WorkerConfig", "Workload", "split"]
 
@@ -34,5 +33,3 @@ class _Workloads(Registry[Workload]):
 
 WORKLOADS: Registry[Workload] = _Workloads("workloads")
 """The workloads that plugins offer, by name."""
-
-__getattr__ = moved_names(__name__)

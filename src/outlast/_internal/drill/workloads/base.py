@@ -8,24 +8,24 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from importlib import import_module
 from itertools import count
 from random import Random
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, Protocol, cast, runtime_checkable
 
-from outlast.errors import ConfigError
-from outlast.history.op import Outcome
-from outlast.moved import moved_names
-from outlast.workloads.parameters import Parameter, parse_all, untyped
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.workloads.parameters import Parameter, parse_all, untyped
+from outlast._internal.results.history.op import Outcome
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from outlast.config import ClusterSpec, DrillSpec, WorkloadSpec
-    from outlast.history.history import FaultRecord, FinalRead, RestoredRead
-    from outlast.hosts.base import Host
-    from outlast.systems.base import Cluster, Progress
-    from outlast.systems.defaults import RenderedSettings
-    from outlast.workloads.config import WorkerConfig
+    from outlast._internal.base.config import ClusterSpec, DrillSpec, WorkloadSpec
+    from outlast._internal.drill.workloads.config import WorkerConfig
+    from outlast._internal.lab.hosts.base import Host
+    from outlast._internal.lab.interfaces.base import Cluster, Progress
+    from outlast._internal.lab.interfaces.defaults import RenderedSettings
+    from outlast._internal.results.history.history import FaultRecord, FinalRead, RestoredRead
 
 PROCESS_SHIFT: Final = 40
 """The number of bits that ``unique_number`` reserves for a process's counter.
@@ -205,7 +205,7 @@ class Workload:
     """
     _uses_libpq: ClassVar[bool] = False
     """Whether all of the workload's clients are known to log in with libpq."""
-    worker_module: ClassVar[str] = "outlast.workloads.worker"
+    worker_module: ClassVar[str] = "outlast._internal.drill.workloads.worker"
     """The module that a worker process runs, with the paths of its configurations as arguments."""
     _about: ClassVar[str] = ""
     """The workload's description, or "" to use the first paragraph of its module's docstring."""
@@ -329,18 +329,13 @@ class OwnProgram(Protocol):
 def as_workload(part: Any) -> Workload:
     """Return a workload unchanged, or wrap it in an adapter if it was written for release 0.3.
 
-    The workload interface of Outlast 0.3 assumed SQL, so the adapter is in the PostgreSQL plugin. This function finds
-    the adapter through ``moved.txt``, the table of names that have moved between modules.
+    The adapter is loaded by name, because that interface assumed SQL, which this layer does not know.
     """
     if getattr(type(part), "worker", Workload.worker) is Workload.worker and hasattr(part, "statement"):
-        part = moved_names(__name__)("adapted_workload")(part)
+        part = import_module("outlast._internal.compat.workloads").adapted_workload(part)
     return cast("Workload", part)
 
 
 def with_defaults(workload: Workload, given: Mapping[str, object]) -> dict[str, Any]:
     """Return a workload's parameters: the given values, and the defaults of the others. Raises ConfigError."""
     return as_workload(workload).resolve(given)
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

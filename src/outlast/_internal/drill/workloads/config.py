@@ -9,10 +9,10 @@ from dataclasses import asdict, dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any, Final
 
-from outlast._private_files import write_private
-from outlast.errors import ConfigError
-from outlast.history._server_names import STARTED_AT
-from outlast.units import NS_PER_S
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.private_files import write_private
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.history.server_names import STARTED_AT
 
 CLIENT_HOST: Final = "client-1"
 """The lab host on which the workers run."""

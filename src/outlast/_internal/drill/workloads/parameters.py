@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import Any, Final, Literal
 
-from outlast.errors import ConfigError
-from outlast.units import as_number, as_switch, parse_duration_s
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.units import as_number, as_switch, parse_duration_s
 
 COMMON_SETTINGS: Final = ("clients", "rate", "timeouts")
 """The keys that every workload has in a drill. No parameter can have one of these names."""

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
-from outlast.errors import AbortedError
+from outlast._internal.base.errors import AbortedError
 
 if TYPE_CHECKING:
-    from outlast.config import WorkloadSpec
-    from outlast.history.history import History
-    from outlast.workloads.base import LoadContext
-    from outlast.workloads.config import WorkerConfig
+    from outlast._internal.base.config import WorkloadSpec
+    from outlast._internal.drill.workloads.base import LoadContext
+    from outlast._internal.drill.workloads.config import WorkerConfig
+    from outlast._internal.results.history.history import History
 
 
 class ProgramNotStartedError(AbortedError):

@@ -11,9 +11,9 @@ from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from typing import NamedTuple, Protocol, runtime_checkable
 
-from outlast.history.op import I64, Outcome
-from outlast.workloads.base import Invocation
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.base import Invocation
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.results.history.op import I64, Outcome
 
 LIBPQ = "libpq"
 

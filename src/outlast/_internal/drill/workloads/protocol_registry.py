@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from outlast.errors import ConfigError
-from outlast.registry import Registry
-from outlast.workloads import WORKLOADS
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import ClientFactory, ProtocolClient
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.registry import Registry
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.protocol_client import ClientFactory, ProtocolClient
 
 CLIENT_FACTORIES: Final[Registry[ClientFactory]] = Registry("clients", ClientFactory)
 

@@ -14,16 +14,16 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import now_ns, seconds_until
-from outlast.history._heartbeat import Heartbeat
-from outlast.history.op import NEVER, Outcome
-from outlast.history.recorder import Recorder
-from outlast.units import NS_PER_S
-from outlast.workloads import WORKLOADS
-from outlast.workloads.base import Invocation, Options
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import ProtocolClient, Reply, close_client
-from outlast.workloads.protocol_registry import client_for
+from outlast._internal.base.clock import now_ns, seconds_until
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.base import Invocation, Options
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.protocol_client import ProtocolClient, Reply, close_client
+from outlast._internal.drill.workloads.protocol_registry import client_for
+from outlast._internal.results.history.heartbeat import Heartbeat
+from outlast._internal.results.history.op import NEVER, Outcome
+from outlast._internal.results.history.recorder import Recorder
 
 STOP_POLL_S: Final = 0.05
 _TICK_S: Final = 0.01

@@ -2,7 +2,7 @@
 
 This is for subclasses of ``RoutedWorkload``. In a lab, this module runs as a program on the clients' host:
 
-python -m outlast.workloads.read_back CONFIG.json OUT.npz
+python -m outlast._internal.drill.workloads.read_back CONFIG.json OUT.npz
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from typing import Final
 
 import numpy as np
 
-from outlast.clock import now_ns
-from outlast.errors import ClusterError, ConfigError, OutlastError
-from outlast.history.history import FinalRead
-from outlast.timeout_scaling import scaled
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import Contents
-from outlast.workloads.protocol_registry import factory_of
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ClusterError, ConfigError, OutlastError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.protocol_client import Contents
+from outlast._internal.drill.workloads.protocol_registry import factory_of
+from outlast._internal.results.history.history import FinalRead
 
 READ_TIMEOUT_S: Final = 600.0
 READ_ATTEMPTS: Final = 3
@@ -61,7 +61,10 @@ class ExternalFinalRead:
 def main(arguments: list[str]) -> int:
     """Read back the data of the workload that CONFIG.json describes, and save it as arrays in OUT.npz."""
     if len(arguments) != 2:
-        print("usage: python -m outlast.workloads.read_back CONFIG.json OUT.npz", file=sys.stderr)
+        print(
+            "usage: python -m outlast._internal.drill.workloads.read_back CONFIG.json OUT.npz",
+            file=sys.stderr,
+        )
         return ConfigError.exit_code
     try:
         columns = asyncio.run(read_back(WorkerConfig.read(Path(arguments[0]))))

@@ -10,16 +10,16 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from outlast.errors import UnavailableError
-from outlast.workloads.base import FinishedLoad, LoadContext, Worker, Workload
-from outlast.workloads.config import CLIENT_HOST, WorkerConfig
-from outlast.workloads.protocol_client import Routed
-from outlast.workloads.protocol_registry import factory_of
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.drill.workloads.base import FinishedLoad, LoadContext, Worker, Workload
+from outlast._internal.drill.workloads.config import CLIENT_HOST, WorkerConfig
+from outlast._internal.drill.workloads.protocol_client import Routed
+from outlast._internal.drill.workloads.protocol_registry import factory_of
 
 if TYPE_CHECKING:
-    from outlast.config import WorkloadSpec
-    from outlast.history.history import FinalRead
-    from outlast.systems.base import Cluster, RouteView
+    from outlast._internal.base.config import WorkloadSpec
+    from outlast._internal.lab.interfaces.base import Cluster, RouteView
+    from outlast._internal.results.history.history import FinalRead
 
 
 class RoutedWorkload(Workload):
@@ -49,8 +49,8 @@ class RoutedWorkload(Workload):
         That is the case if the cluster lacks the workload's route, if no client supports the route's
         protocol, or if a different route was requested on a cluster without PostgreSQL servers.
         """
-        from outlast.routes.registry import own_route
-        from outlast.systems.base import HasServers
+        from outlast._internal.lab.interfaces.base import HasServers
+        from outlast._internal.lab.routes.registry import own_route
 
         taken = load_route(cluster, self)
         if route not in (taken.kind, own_route(cluster)) and not isinstance(cluster, HasServers):
@@ -63,21 +63,21 @@ class RoutedWorkload(Workload):
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
         """Return the configuration of a worker that follows the leader, plus one per node for pinned clients."""
-        from outlast.systems.credentials import PASSFILE
+        from outlast._internal.lab.interfaces.credentials import PASSFILE
 
         base = replace(base, passfile=str(context.host.folder / PASSFILE))
         return routed_configs(context.cluster, self, spec, base)
 
     def worker(self, config: WorkerConfig) -> Worker:
         """Return a worker that drives the clients in an event loop."""
-        from outlast.workloads.protocol_worker import ProtocolWorker
+        from outlast._internal.drill.workloads.protocol_worker import ProtocolWorker
 
         return ProtocolWorker(config)
 
     @staticmethod
     async def read_back(load: FinishedLoad) -> FinalRead:
         """Read the workload's data back after the run, from the clients' host, and compare what the nodes hold."""
-        from outlast.workloads.routed_final_read import RoutedFinalRead
+        from outlast._internal.drill.workloads.routed_final_read import RoutedFinalRead
 
         host = load.cluster.lab.hosts[CLIENT_HOST]
         return await RoutedFinalRead(load.cluster, load.configs, host, load.folder, load.excused).read()
@@ -85,7 +85,7 @@ class RoutedWorkload(Workload):
 
 def load_route(cluster: Cluster, workload: Routed) -> RouteView:
     """Return the cluster's route for a workload. Raises UnavailableError if the cluster lacks that route."""
-    from outlast.systems.base import HasRoutes
+    from outlast._internal.lab.interfaces.base import HasRoutes
 
     routes = cluster.routes() if isinstance(cluster, HasRoutes) else ()
     taken = next((route for route in routes if route.name == workload.route), None)

@@ -10,15 +10,15 @@ from typing import Final
 
 import numpy as np
 
-from outlast.clock import now_ns
-from outlast.errors import ClusterError
-from outlast.history.history import FinalRead, NodeContent
-from outlast.history.op import I64
-from outlast.hosts.base import Host, Program
-from outlast.systems.base import Cluster, HasContents, HasPrimary
-from outlast.timeout_scaling import scaled_deadline_ns
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_registry import factory_of
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled_deadline_ns
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.protocol_registry import factory_of
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.interfaces.base import Cluster, HasContents, HasPrimary
+from outlast._internal.results.history.history import FinalRead, NodeContent
+from outlast._internal.results.history.op import I64
 
 READ_TIMEOUT_S: Final = 120.0
 READ_ATTEMPTS: Final = 3
@@ -88,7 +88,7 @@ class RoutedFinalRead:
         host = self._host
         path, out = host.folder / f"{config.name}-read.json", self._folder / f"{config.name}-read.npz"
         config.write(path)
-        argv = [sys.executable, "-m", "outlast.workloads.read_back", str(path), str(out)]
+        argv = [sys.executable, "-m", "outlast._internal.drill.workloads.read_back", str(path), str(out)]
         trouble = ""
         for _ in range(READ_ATTEMPTS):
             try:

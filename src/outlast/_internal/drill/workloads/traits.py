@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import ClassVar, Protocol
 
-from outlast.workloads.base import Workload, as_workload
+from outlast._internal.drill.workloads.base import Workload, as_workload
 
 
 class Named(Protocol):

@@ -1,6 +1,6 @@
 """The entry point of a worker process, which runs the clients of one configuration.
 
-python -m outlast.workloads.worker CONFIG.json
+python -m outlast._internal.drill.workloads.worker CONFIG.json
 """
 
 from __future__ import annotations
@@ -9,11 +9,11 @@ import gc
 import sys
 from pathlib import Path
 
-from outlast.errors import ConfigError, OutlastError
-from outlast.history._heartbeat import handle_signals
-from outlast.workloads import WORKLOADS
-from outlast.workloads.base import Worker
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.errors import ConfigError, OutlastError
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.base import Worker
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.results.history.heartbeat import handle_signals
 
 
 def make_worker(config: WorkerConfig) -> Worker:
@@ -26,7 +26,7 @@ def make_worker(config: WorkerConfig) -> Worker:
 def main(arguments: list[str]) -> int:
     """Run the worker of one config file; SIGTERM and SIGINT stop it cleanly."""
     if len(arguments) != 1:
-        print("usage: python -m outlast.workloads.worker CONFIG.json", file=sys.stderr)
+        print("usage: python -m outlast._internal.drill.workloads.worker CONFIG.json", file=sys.stderr)
         return ConfigError.exit_code
     try:
         config = WorkerConfig.read(Path(arguments[0]))

@@ -6,10 +6,10 @@ import asyncio
 import signal
 from typing import Final
 
-from outlast.history._heartbeat import DUMP_SIGNAL
-from outlast.hosts.base import Host, Process
-from outlast.systems._supervisor import report_failure, watch_process
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.base import Host, Process
+from outlast._internal.lab.interfaces.supervisor import report_failure, watch_process
+from outlast._internal.results.history.heartbeat import DUMP_SIGNAL
 
 _STOPPED_STATUSES: Final = (0, -signal.SIGTERM, 128 + signal.SIGTERM)
 _WAIT_S: Final = 3600.0

@@ -19,12 +19,12 @@ from dataclasses import dataclass, replace
 from itertools import product
 from typing import Final, Protocol, runtime_checkable
 
-from outlast.clock import deadline_ns, now_ns
-from outlast.experiments.campaigns.executor import TRIES_MAX, Executor, ReusesLabs
-from outlast.experiments.campaigns.outcome import RunEnd, row
-from outlast.history.campaigns import DRILL, SYSTEM, CampaignPlan, CampaignRows, CampaignRun
-from outlast.report.statistics import wilson
-from outlast.report.suite_report import SKIPPED
+from outlast._internal.base.clock import deadline_ns, now_ns
+from outlast._internal.experiments.campaigns.executor import TRIES_MAX, Executor, ReusesLabs
+from outlast._internal.experiments.campaigns.outcome import RunEnd, row
+from outlast._internal.results.history.campaigns import DRILL, SYSTEM, CampaignPlan, CampaignRows, CampaignRun
+from outlast._internal.results.report.statistics import wilson
+from outlast._internal.results.report.suite_report import SKIPPED
 
 REUSE_ROUND: Final = 20
 """How many runs of one cell (combination of settings) start in a row when labs are reused.

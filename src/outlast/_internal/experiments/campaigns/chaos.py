@@ -21,18 +21,18 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Literal
 
-from outlast.checkers.availability._per_fault import TAKES_DOWN
-from outlast.config import ClientsSpec, ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
-from outlast.config.document import did_you_mean
-from outlast.errors import ConfigError, UnavailableError
-from outlast.faults.registry import fault
-from outlast.history.documents import JSON
-from outlast.registry import Registry
-from outlast.run.stated_limits import judgeable
-from outlast.systems.base import Cluster, HasServers
-from outlast.systems.registry import SYSTEMS, system
-from outlast.systems.safety import adapted
-from outlast.workloads import WORKLOADS
+from outlast._internal.base.config import ClientsSpec, ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
+from outlast._internal.base.config.document import did_you_mean
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.registry import Registry
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.run.stated_limits import judgeable
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.lab.interfaces.registry import SYSTEMS, system
+from outlast._internal.lab.interfaces.safety import adapted
+from outlast._internal.results.checkers.availability.per_fault import TAKES_DOWN
 
 FIRST_S: Final = 3.0
 GAP_S: Final = (5.0, 9.0)

@@ -26,13 +26,13 @@ from typing import Final
 from distributed import Client, get_worker
 
 import outlast
-from outlast._private_files import write_private
-from outlast._secrets import redacted_command
-from outlast.clock import now_ns
-from outlast.errors import HarnessError, UnavailableError
-from outlast.experiments.campaigns.executor import LocalExecutor
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import HarnessError, UnavailableError
+from outlast._internal.base.private_files import write_private
+from outlast._internal.base.secrets import redacted_command
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.experiments.campaigns.executor import LocalExecutor
+from outlast._internal.experiments.campaigns.outcome import RunEnd
 
 RESOURCE: Final = "labs"
 """The Dask resource with which a worker declares how many labs it can run at once."""

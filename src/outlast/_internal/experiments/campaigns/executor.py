@@ -19,16 +19,16 @@ from functools import partial
 from pathlib import Path
 from typing import IO, Any, Final, Protocol, TypeVar, runtime_checkable
 
-from outlast.checkers.overload import WANTED_SHARE_MAX
-from outlast.clock import now_ns, seconds_until
-from outlast.clusters.removal import sweep
-from outlast.errors import UnavailableError
-from outlast.experiments.campaigns import _capacity
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.hosts.agent.syscalls import die_with_parent
-from outlast.hosts.state import RUNS
-from outlast.timeout_scaling import scaled
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns, seconds_until
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.experiments.campaigns import capacity
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.clusters.removal import sweep
+from outlast._internal.lab.hosts.agent.syscalls import die_with_parent
+from outlast._internal.lab.hosts.state import RUNS
+from outlast._internal.results.checkers.overload import WANTED_SHARE_MAX
 
 T = TypeVar("T")
 
@@ -82,7 +82,7 @@ class LocalExecutor:
 
     def __init__(self, places: int | None, stores: Path, per_core: int = 1) -> None:
         self._least, self._most = (places, places) if places else (1, _places_by_memory())
-        self.places = places or min(max(1, int(per_core * _capacity.cores())), self._most)
+        self.places = places or min(max(1, int(per_core * capacity.cores())), self._most)
         self._stores = stores
         self._running = 0
         self._start_ns = 0
@@ -109,7 +109,7 @@ class LocalExecutor:
     async def _run_process(self, words: Sequence[str]) -> RunEnd:
         await self._wait_for_turn()
         folder = self._stores / secrets.token_hex(4)
-        arguments = ["outlast.cli.main", "-q", *words, "--json"]
+        arguments = ["outlast._internal.frontends.cli.main", "-q", *words, "--json"]
         process = await start_outlast(arguments, folder, asyncio.subprocess.DEVNULL, asyncio.subprocess.PIPE)
         ended = asyncio.ensure_future(process.communicate())
         try:
@@ -127,7 +127,7 @@ class LocalExecutor:
 
     async def _wait_for_turn(self) -> None:
         """Stagger the starts of labs, which also staggers the failovers that follow."""
-        cores = _capacity.cores()
+        cores = capacity.cores()
         gap_ns = int(START_GAP_S * NS_PER_S / cores) if self.places > cores and self._running > 1 else 0
         self._start_ns = max(now_ns(), self._start_ns + gap_ns)
         await asyncio.sleep(seconds_until(self._start_ns))
@@ -191,7 +191,7 @@ async def together(works: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
 
 def _places_by_memory() -> int:
     """Return how many labs fit into the free memory; at least one."""
-    return max(1, _capacity.free_bytes() // LAB_BYTES)
+    return max(1, capacity.free_bytes() // LAB_BYTES)
 
 
 def _document(out: bytes, folder: Path) -> dict[str, Any] | None:
@@ -204,8 +204,11 @@ def _document(out: bytes, folder: Path) -> dict[str, Any] | None:
     except ValueError:
         return None
     if "error" in printed:
-        from outlast.history.store import is_stored, load_run  # imported late: rarely needed
-        from outlast.report.run_report import run_report
+        from outlast._internal.results.history.store import (  # imported late: rarely needed
+            is_stored,
+            load_run,
+        )
+        from outlast._internal.results.report.run_report import run_report
 
         for store in filter(is_stored, folder.glob("*/")):
             report = run_report(*load_run(store), store)

@@ -1,4 +1,4 @@
-"""Runs commands in forks of a server process that has already imported Outlast (see ``cli/_fork_server.py``)."""
+"""Runs commands in forks of a server process that has already imported Outlast (see ``cli/fork_server.py``)."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ from functools import partial
 from pathlib import Path
 from typing import IO
 
-from outlast.clusters.removal import sweep
-from outlast.errors import UnavailableError
-from outlast.experiments.campaigns.executor import END_TIMEOUT_S, run_end
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.hosts.agent.syscalls import die_with_parent
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.experiments.campaigns.executor import END_TIMEOUT_S, run_end
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.clusters.removal import sweep
+from outlast._internal.lab.hosts.agent.syscalls import die_with_parent
 
 
 class ForkServer:
@@ -36,7 +36,7 @@ class ForkServer:
         self._requests, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         with theirs:
             self._process = subprocess.Popen(
-                [sys.executable, "-P", "-m", "outlast.cli._fork_server", *systems],
+                [sys.executable, "-P", "-m", "outlast._internal.frontends.cli.fork_server", *systems],
                 stdin=theirs.fileno(),
                 stdout=subprocess.DEVNULL,
                 start_new_session=True,  # Ctrl-C must reach only this process, which then stops the runs

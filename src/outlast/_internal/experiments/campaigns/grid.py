@@ -12,8 +12,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.config import split_overrides
-from outlast.errors import ConfigError
+from outlast._internal.base.config import split_overrides
+from outlast._internal.base.errors import ConfigError
 
 CELLS_MAX: Final = 100
 _VALUE: Final = re.compile(r"(?:\[[^\]]*\]|\{[^}]*\}|\"[^\"]*\"|'[^']*'|[^,])+")

@@ -31,26 +31,26 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from outlast._secrets import redacted_command
-from outlast.checkers.base import Verdict, worst
-from outlast.clock import now_ns, seconds_between, timestamp
-from outlast.clusters import lookup
-from outlast.config import ClusterSpec, DrillSpec, check_targets
-from outlast.config.loader import load_drill_to_run
-from outlast.errors import ClusterError, ConfigError, HostError, OutlastError, UnavailableError
-from outlast.experiments.campaigns.campaign import Campaign, Until
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.experiments.single_drill import plan_requested, requested_cluster
-from outlast.extras import MissingExtraError
-from outlast.history.campaigns import CampaignPlan, CampaignRows, CampaignRun
-from outlast.history.matrices import save_matrix
-from outlast.report.matrix_report import CellFigures, CellReport, FigureRange, MatrixReport
-from outlast.report.run_report import RunReport
-from outlast.report.suite_report import SKIPPED
-from outlast.run.aborted_runs import error_finding
-from outlast.run.drill import run_drill
-from outlast.run.prepare import check_fast_forward, plan_drill, prepare_drill
-from outlast.run.request import RunRequest
+from outlast._internal.base.clock import now_ns, seconds_between, timestamp
+from outlast._internal.base.config import ClusterSpec, DrillSpec, check_targets
+from outlast._internal.base.config.loader import load_drill_to_run
+from outlast._internal.base.errors import ClusterError, ConfigError, HostError, OutlastError, UnavailableError
+from outlast._internal.base.extras import MissingExtraError
+from outlast._internal.base.secrets import redacted_command
+from outlast._internal.drill.run.aborted_runs import error_finding
+from outlast._internal.drill.run.drill import run_drill
+from outlast._internal.drill.run.prepare import check_fast_forward, plan_drill, prepare_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.experiments.campaigns.campaign import Campaign, Until
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.experiments.single_drill import plan_requested, requested_cluster
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.results.checkers.base import Verdict, worst
+from outlast._internal.results.history.campaigns import CampaignPlan, CampaignRows, CampaignRun
+from outlast._internal.results.history.matrices import save_matrix
+from outlast._internal.results.report.matrix_report import CellFigures, CellReport, FigureRange, MatrixReport
+from outlast._internal.results.report.run_report import RunReport
+from outlast._internal.results.report.suite_report import SKIPPED
 
 LAB: Final = "lab:"
 """The prefix that marks an entry in a matrix's list of systems as the name of an existing lab.

@@ -9,10 +9,10 @@ from prometheus_client import CollectorRegistry, start_http_server
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 from prometheus_client.registry import Collector
 
-from outlast.errors import UnavailableError
-from outlast.history.campaigns import CampaignStore
-from outlast.report.campaign_report import campaign_report
-from outlast.report.statistics import wilson
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.results.history.campaigns import CampaignStore
+from outlast._internal.results.report.campaign_report import campaign_report
+from outlast._internal.results.report.statistics import wilson
 
 
 class CampaignMetrics(Collector):

@@ -11,11 +11,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from outlast._secrets import hide
-from outlast.history.campaigns import CampaignRun
-from outlast.report._connections import downtime_s
-from outlast.report.findings import CheckResult
-from outlast.report.suite_report import SKIPPED
+from outlast._internal.base.secrets import hide
+from outlast._internal.results.history.campaigns import CampaignRun
+from outlast._internal.results.report.connections import downtime_s
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.suite_report import SKIPPED
 
 REFUSED: Final = 64
 """The exit code for which a retry is pointless: invalid usage or configuration, or an unavailable feature."""

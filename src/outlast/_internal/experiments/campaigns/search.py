@@ -16,17 +16,17 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
 
-from outlast._private_files import write_private
-from outlast.config import ClientsSpec, ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
-from outlast.config.writing import written_drill
-from outlast.experiments.campaigns.chaos import Choice, fits, own_workload
-from outlast.experiments.campaigns.executor import Executor, judged, together
-from outlast.experiments.campaigns.outcome import signature
-from outlast.faults.process.process_signal import has_manager
-from outlast.faults.registry import fault
-from outlast.run.stated_limits import judgeable
-from outlast.systems.base import Cluster, HasMonitor
-from outlast.systems.safety import adapted
+from outlast._internal.base.config import ClientsSpec, ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
+from outlast._internal.base.config.writing import written_drill
+from outlast._internal.base.private_files import write_private
+from outlast._internal.drill.faults.process.process_signal import has_manager
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.run.stated_limits import judgeable
+from outlast._internal.experiments.campaigns.chaos import Choice, fits, own_workload
+from outlast._internal.experiments.campaigns.executor import Executor, judged, together
+from outlast._internal.experiments.campaigns.outcome import signature
+from outlast._internal.lab.interfaces.base import Cluster, HasMonitor
+from outlast._internal.lab.interfaces.safety import adapted
 
 Schedule = tuple[TimelineEntry, ...]
 

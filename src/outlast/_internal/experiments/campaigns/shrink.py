@@ -21,18 +21,18 @@ from itertools import islice, pairwise
 from pathlib import Path
 from typing import Any, Final
 
-from outlast._private_files import write_private
-from outlast.clock import seconds_between
-from outlast.config import ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
-from outlast.config.cluster import without_node
-from outlast.config.drill import ClientsSpec
-from outlast.config.target_lists import split_targets
-from outlast.config.writing import written_drill
-from outlast.errors import UnavailableError
-from outlast.experiments.campaigns.executor import Executor, judged, together
-from outlast.experiments.campaigns.search import describe
-from outlast.history.history import History
-from outlast.workloads import WORKLOADS
+from outlast._internal.base.clock import seconds_between
+from outlast._internal.base.config import ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
+from outlast._internal.base.config.cluster import without_node
+from outlast._internal.base.config.drill import ClientsSpec
+from outlast._internal.base.config.target_lists import split_targets
+from outlast._internal.base.config.writing import written_drill
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.private_files import write_private
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.experiments.campaigns.executor import Executor, judged, together
+from outlast._internal.experiments.campaigns.search import describe
+from outlast._internal.results.history.history import History
 
 SUSPECTS: Final = 2
 UNREPLICATED_S: Final = 1.0

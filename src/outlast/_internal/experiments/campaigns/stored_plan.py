@@ -9,8 +9,8 @@ import hashlib
 from collections import defaultdict
 from dataclasses import replace
 
-from outlast._secrets import redacted_arguments
-from outlast.history.campaigns import CampaignPlan
+from outlast._internal.base.secrets import redacted_arguments
+from outlast._internal.results.history.campaigns import CampaignPlan
 
 
 def stored_plan(plan: CampaignPlan) -> CampaignPlan:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Callable, Sequence
 
-from outlast.config import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.systems.registry import SYSTEMS, system
-from outlast.systems.tuning import Knob
-from outlast.systems.tuning import Timing as Timing
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.interfaces.registry import SYSTEMS, system
+from outlast._internal.lab.interfaces.tuning import Knob
+from outlast._internal.lab.interfaces.tuning import Timing as Timing
 
 
 def knob_of(spec: ClusterSpec) -> Knob:

@@ -14,13 +14,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from outlast._private_files import write_private
-from outlast.config import ClientsSpec, ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
-from outlast.config.writing import written_drill
-from outlast.errors import ClusterError, UnavailableError
-from outlast.experiments.campaigns.executor import Executor, judged, together
-from outlast.experiments.campaigns.timings import Timing, knob_of
-from outlast.report._connections import downtime_s
+from outlast._internal.base.config import ClientsSpec, ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
+from outlast._internal.base.config.writing import written_drill
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.base.private_files import write_private
+from outlast._internal.experiments.campaigns.executor import Executor, judged, together
+from outlast._internal.experiments.campaigns.timings import Timing, knob_of
+from outlast._internal.results.report.connections import downtime_s
 
 FAULT_AT_S: Final = 3.0
 AFTER_S: Final = 10.0

@@ -1,6 +1,6 @@
 """Runs drills on this machine in long-lived processes, which import Outlast once and may keep a lab between runs.
 
-The worker's side is in ``cli/campaign_worker.py``. The kernel signals each worker when the campaign's process
+The worker's side is in ``frontends/cli/campaign_worker.py``. The kernel signals each worker when the campaign's process
 ends.
 """
 
@@ -17,11 +17,16 @@ from dataclasses import replace
 from pathlib import Path
 from typing import IO, Final
 
-from outlast.clusters.removal import sweep
-from outlast.config import DrillSpec
-from outlast.experiments.campaigns.executor import END_TIMEOUT_S, LocalExecutor, run_end, start_outlast
-from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import DrillSpec
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.experiments.campaigns.executor import (
+    END_TIMEOUT_S,
+    LocalExecutor,
+    run_end,
+    start_outlast,
+)
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.clusters.removal import sweep
 
 LIGHT_RATE_PER_S: Final = 200
 _EXIT: Final = b'{"exit": '
@@ -59,7 +64,7 @@ class _WorkerProcess:
         folder = stores / f"worker-{secrets.token_hex(4)}"
         errors = tempfile.TemporaryFile()  # noqa: SIM115 - closed by stop
         process = await start_outlast(
-            ["outlast.cli.campaign_worker"], folder, asyncio.subprocess.PIPE, errors
+            ["outlast._internal.frontends.cli.campaign_worker"], folder, asyncio.subprocess.PIPE, errors
         )
         return cls(process, folder, errors)
 

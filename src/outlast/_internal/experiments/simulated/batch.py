@@ -15,15 +15,15 @@ from typing import Any, Final
 
 from pydantic import TypeAdapter
 
-from outlast.config import ClusterSpec
-from outlast.config.stored import stored_cluster
-from outlast.config.writing import written_drill
-from outlast.errors import UnavailableError
-from outlast.experiments.simulated.findings import ScenarioShape, findings, scenario_drill
-from outlast.experiments.simulated.scenarios import RandomScenario, ScenarioSpace
-from outlast.experiments.simulated.shrinking import Polisher, SimulatedFinding, reduced
-from outlast.systems.registry import system
-from outlast.systems.simulation import SimulatedRun, SimulationError, Simulator
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.config.stored import stored_cluster
+from outlast._internal.base.config.writing import written_drill
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.experiments.simulated.findings import ScenarioShape, findings, scenario_drill
+from outlast._internal.experiments.simulated.scenarios import RandomScenario, ScenarioSpace
+from outlast._internal.experiments.simulated.shrinking import Polisher, SimulatedFinding, reduced
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.simulation import SimulatedRun, SimulationError, Simulator
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.experiments.simulated.scenarios import PRIMARY, STANDBY, ScenarioSpace, ScenarioStep
+from outlast._internal.experiments.simulated.scenarios import PRIMARY, STANDBY, ScenarioSpace, ScenarioStep
 
 _ISOLATE: Final = "net_partition (isolate)"
 

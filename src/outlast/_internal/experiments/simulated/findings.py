@@ -8,13 +8,19 @@ from dataclasses import dataclass, replace
 from itertools import combinations
 from typing import Final
 
-from outlast.checkers.definition import Limit
-from outlast.config import ClientsSpec, DrillSpec, WorkloadSpec
-from outlast.experiments.simulated.effects import scenario_sentence
-from outlast.experiments.simulated.scenarios import PRIMARY, RESTART_S, STANDBY, RandomScenario, ScenarioSpace
-from outlast.history.assessment import FindingKind
-from outlast.run.stated_limits import judgeable
-from outlast.systems.simulation import SimulatedRun
+from outlast._internal.base.config import ClientsSpec, DrillSpec, WorkloadSpec
+from outlast._internal.drill.run.stated_limits import judgeable
+from outlast._internal.experiments.simulated.effects import scenario_sentence
+from outlast._internal.experiments.simulated.scenarios import (
+    PRIMARY,
+    RESTART_S,
+    STANDBY,
+    RandomScenario,
+    ScenarioSpace,
+)
+from outlast._internal.lab.interfaces.simulation import SimulatedRun
+from outlast._internal.results.checkers.definition import Limit
+from outlast._internal.results.history.assessment import FindingKind
 
 MARGIN_S: Final = 2.0
 """A simulated outage counts as too long only if it exceeds its limit by more than this many seconds.

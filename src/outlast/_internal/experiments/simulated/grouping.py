@@ -14,11 +14,11 @@ from dataclasses import dataclass, replace
 from itertools import groupby
 from typing import Final
 
-from outlast.experiments.simulated.batch import ShapeTally
-from outlast.experiments.simulated.effects import step_effect
-from outlast.experiments.simulated.findings import ScenarioShape
-from outlast.experiments.simulated.scenarios import ScenarioSpace
-from outlast.history.assessment import FindingKind
+from outlast._internal.experiments.simulated.batch import ShapeTally
+from outlast._internal.experiments.simulated.effects import step_effect
+from outlast._internal.experiments.simulated.findings import ScenarioShape
+from outlast._internal.experiments.simulated.scenarios import ScenarioSpace
+from outlast._internal.results.history.assessment import FindingKind
 
 CANDIDATES_MAX: Final = 3
 """How many scenarios of each group are minimised at most, in the search for the most reproducible one."""

@@ -8,16 +8,16 @@ from dataclasses import dataclass, replace
 from itertools import combinations
 from typing import Any, Final
 
-from outlast.clusters.capability_stub import unstarted
-from outlast.config import ClusterSpec, DrillSpec, TimelineEntry
-from outlast.errors import UnavailableError
-from outlast.experiments.campaigns.chaos import own_workload
-from outlast.faults.base import Mechanism
-from outlast.faults.process.process_signal import MANAGER
-from outlast.faults.registry import fault
-from outlast.run.load import CLIENT_HOST
-from outlast.run.timeline_fit import check_timeline_fits
-from outlast.systems.base import Cluster
+from outlast._internal.base.config import ClusterSpec, DrillSpec, TimelineEntry
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.drill.faults.base import Mechanism
+from outlast._internal.drill.faults.process.process_signal import MANAGER
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.run.load import CLIENT_HOST
+from outlast._internal.drill.run.timeline_fit import check_timeline_fits
+from outlast._internal.experiments.campaigns.chaos import own_workload
+from outlast._internal.lab.clusters.capability_stub import unstarted
+from outlast._internal.lab.interfaces.base import Cluster
 
 FIRST_S: Final = 2.0
 RESTART_S: Final = 5.0

@@ -19,11 +19,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from outlast.config import ClusterSpec, DrillSpec, to_document
-from outlast.errors import UnavailableError
-from outlast.experiments.campaigns.executor import Executor, LocalExecutor, together
-from outlast.experiments.campaigns.outcome import REFUSED
-from outlast.experiments.simulated.batch import (
+from outlast._internal.base.config import ClusterSpec, DrillSpec, to_document
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.experiments.campaigns.executor import Executor, LocalExecutor, together
+from outlast._internal.experiments.campaigns.outcome import REFUSED
+from outlast._internal.experiments.simulated.batch import (
     BATCH_JSON,
     RESULT_JSON,
     BatchResult,
@@ -32,12 +32,12 @@ from outlast.experiments.simulated.batch import (
     SimulationBatch,
     check_simulation,
 )
-from outlast.experiments.simulated.findings import ScenarioShape, suspect_drill
-from outlast.experiments.simulated.grouping import CANDIDATES_MAX, FindingGroup, grouped
-from outlast.experiments.simulated.scenarios import ScenarioSpace
-from outlast.experiments.simulated.shrinking import SimulatedFinding
-from outlast.history.assessment import FindingKind
-from outlast.systems.simulation import SimulatedRun, SimulationError
+from outlast._internal.experiments.simulated.findings import ScenarioShape, suspect_drill
+from outlast._internal.experiments.simulated.grouping import CANDIDATES_MAX, FindingGroup, grouped
+from outlast._internal.experiments.simulated.scenarios import ScenarioSpace
+from outlast._internal.experiments.simulated.shrinking import SimulatedFinding
+from outlast._internal.lab.interfaces.simulation import SimulatedRun, SimulationError
+from outlast._internal.results.history.assessment import FindingKind
 
 BATCH_SIZES: Final = (100, 500)
 """The number of scenarios in a worker's first batch, and the maximum to which its later batches grow.

@@ -13,16 +13,16 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.experiments.simulated.findings import findings
-from outlast.experiments.simulated.scenarios import (
+from outlast._internal.experiments.simulated.findings import findings
+from outlast._internal.experiments.simulated.scenarios import (
     PRIMARY,
     RATES_PER_S,
     RandomScenario,
     ScenarioSpace,
     ScenarioStep,
 )
-from outlast.history.assessment import FindingKind
-from outlast.systems.simulation import SimulatedRun
+from outlast._internal.lab.interfaces.simulation import SimulatedRun
+from outlast._internal.results.history.assessment import FindingKind
 
 Simulate = Callable[[RandomScenario, int], SimulatedRun]
 

@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.clusters import lifecycle, lookup
-from outlast.clusters.capability_stub import unstarted
-from outlast.config import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.experiments.suites.definition import Suite, SuiteCheck
-from outlast.report.suite_report import MemberReport, SkippedReport
-from outlast.run.load import CLIENT_HOST
-from outlast.run.request import RunRequest
-from outlast.systems.base import CAPABILITIES, Cluster
-from outlast.systems.consensus import HasSeparateDcs
-from outlast.systems.safety import ConfinesLoad
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.drill.run.load import CLIENT_HOST
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.experiments.suites.definition import Suite, SuiteCheck
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.clusters.capability_stub import unstarted
+from outlast._internal.lab.interfaces.base import CAPABILITIES, Cluster
+from outlast._internal.lab.interfaces.consensus import HasSeparateDcs
+from outlast._internal.lab.interfaces.safety import ConfinesLoad
+from outlast._internal.results.report.suite_report import MemberReport, SkippedReport
 
 NEEDS_OWN_CLUSTER: Final = "this test needs its own cluster settings, so it cannot run in an existing lab"
 NOTHING_TO_RUN: Final = "has no test that can run"

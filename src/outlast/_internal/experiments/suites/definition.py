@@ -13,16 +13,16 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.config import ClusterSpec, drill_suites
-from outlast.config.document import Document, did_you_mean, read_document
-from outlast.config.validate import validate
-from outlast.errors import ConfigError
-from outlast.experiments.suites.expected import Case, Expected
-from outlast.experiments.suites.suite_file import SuiteFile
-from outlast.history.documents import JSON
-from outlast.registry import Registry
-from outlast.systems.base import CAPABILITIES, Cluster
+from outlast._internal.base.config import ClusterSpec, drill_suites
+from outlast._internal.base.config.document import Document, did_you_mean, read_document
+from outlast._internal.base.config.validate import validate
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.registry import Registry
+from outlast._internal.experiments.suites.expected import Case, Expected
+from outlast._internal.experiments.suites.suite_file import SuiteFile
+from outlast._internal.lab.interfaces.base import CAPABILITIES, Cluster
+from outlast._internal.results.checkers.base import Finding, Verdict
 
 SUITES: Final[Registry[object]] = Registry("suites")
 """Maps each suite's name to its definition.

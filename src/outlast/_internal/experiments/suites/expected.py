@@ -9,15 +9,15 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.checkers._lab_differences import DIFFERENCES_CHECK
-from outlast.checkers.base import Finding, Verdict, worst
-from outlast.config import ClusterSpec
-from outlast.history.documents import JSON
-from outlast.report.findings import CheckResult
-from outlast.report.run_report import Expectation, RunReport
-from outlast.report.suite_report import CodeCheckReport, MemberReport, SkippedReport
-from outlast.systems.registry import system
-from outlast.systems.weaknesses import Expected as Expected
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.documents import JSON
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.weaknesses import Expected as Expected
+from outlast._internal.results.checkers.base import Finding, Verdict, worst
+from outlast._internal.results.checkers.lab_differences import DIFFERENCES_CHECK
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.run_report import Expectation, RunReport
+from outlast._internal.results.report.suite_report import CodeCheckReport, MemberReport, SkippedReport
 
 FOUND: Final = "expected fail: found"
 NOT_FOUND: Final = "expected fail: not found"

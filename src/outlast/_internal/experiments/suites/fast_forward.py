@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from outlast.config import ClusterSpec, DrillSpec, stored_drill
-from outlast.errors import UnsuitableError
-from outlast.experiments.suites.expected import Expected
-from outlast.history.fast_forward import FAST_FORWARD
-from outlast.run.prepare import PlannedDrill, check_fast_forward, plan_drill
+from outlast._internal.base.config import ClusterSpec, DrillSpec, stored_drill
+from outlast._internal.base.errors import UnsuitableError
+from outlast._internal.drill.run.prepare import PlannedDrill, check_fast_forward, plan_drill
+from outlast._internal.experiments.suites.expected import Expected
+from outlast._internal.results.history.fast_forward import FAST_FORWARD
 
 
 def without_fast_forward(overrides: Sequence[str]) -> tuple[str, ...]:

@@ -6,13 +6,13 @@ import json
 from contextlib import AsyncExitStack
 from dataclasses import replace
 
-from outlast.clusters import lookup
-from outlast.clusters.removal import take_down
-from outlast.config import ClusterSpec, to_document
-from outlast.errors import HostError, OutlastError, UnavailableError
-from outlast.run.request import RunRequest
-from outlast.systems.base import Cluster
-from outlast.systems.safety import Reservable
+from outlast._internal.base.config import ClusterSpec, to_document
+from outlast._internal.base.errors import HostError, OutlastError, UnavailableError
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters.removal import take_down
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.safety import Reservable
 
 
 class SuiteLabs:

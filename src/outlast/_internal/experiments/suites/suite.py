@@ -20,56 +20,68 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from outlast._secrets import redacted_command
-from outlast.checkers.base import Finding, Verdict, worst
-from outlast.checkers.overload import excused, figures
-from outlast.clock import now_ns, seconds_between, timestamp
-from outlast.clusters import lifecycle, lookup
-from outlast.config import (
+from outlast._internal.base.clock import now_ns, seconds_between, timestamp
+from outlast._internal.base.config import (
     ClusterSpec,
     DrillSpec,
     load_cluster,
     split_overrides,
 )
-from outlast.config._data_paths import require_loaded
-from outlast.config._imported import with_replacements
-from outlast.config.loader import load_drill_to_run
-from outlast.errors import ConfigError, UnavailableError
-from outlast.experiments.suites._applicability import (
+from outlast._internal.base.config.data_paths import require_loaded
+from outlast._internal.base.config.imported import with_replacements
+from outlast._internal.base.config.loader import load_drill_to_run
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.extras import MissingExtraError
+from outlast._internal.base.registry import default_system
+from outlast._internal.base.secrets import redacted_command
+from outlast._internal.drill.run.aborted_runs import Unjudged, code_report, error_finding
+from outlast._internal.drill.run.checks import missing_checker_extra
+from outlast._internal.drill.run.drill import run_drill
+from outlast._internal.drill.run.operator import operator
+from outlast._internal.drill.run.overload_monitor import OwnWatch
+from outlast._internal.drill.run.preflight import preflight
+from outlast._internal.drill.run.prepare import PlannedDrill, plan_drill, prepare_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.experiments.suites.applicability import (
     NEEDS_OWN_CLUSTER,
     planned_subject,
     require_runnable,
     subject,
 )
-from outlast.experiments.suites.definition import Stage, Suite, SuiteCheck, expect, load_suite, suite_names
-from outlast.experiments.suites.expected import Case, Expected, expected_of, judged
-from outlast.experiments.suites.fast_forward import (
+from outlast._internal.experiments.suites.definition import (
+    Stage,
+    Suite,
+    SuiteCheck,
+    expect,
+    load_suite,
+    suite_names,
+)
+from outlast._internal.experiments.suites.expected import Case, Expected, expected_of, judged
+from outlast._internal.experiments.suites.fast_forward import (
     asks_for_fast_forward,
     in_real_time,
     refusal,
     without_fast_forward,
 )
-from outlast.experiments.suites.labs import SuiteLabs
-from outlast.extras import MissingExtraError
-from outlast.history.lateness import Lateness
-from outlast.history.store import is_stored, load_run
-from outlast.registry import default_system
-from outlast.report.run_report import RunReport, run_report
-from outlast.report.suite_report import CodeCheckReport, MemberReport, SkippedReport, SuiteReport
-from outlast.routes.registry import with_route
-from outlast.run.aborted_runs import Unjudged, code_report, error_finding
-from outlast.run.checks import missing_checker_extra
-from outlast.run.drill import run_drill
-from outlast.run.operator import operator
-from outlast.run.overload_monitor import OwnWatch
-from outlast.run.preflight import preflight
-from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
-from outlast.run.request import RunRequest
-from outlast.systems._supervisor import require_lab_tasks
-from outlast.systems.registry import is_external
-from outlast.systems.safety import ConfinesLoad
-from outlast.systems.service import SERVICES, with_kinds
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.experiments.suites.labs import SuiteLabs
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.interfaces.registry import is_external
+from outlast._internal.lab.interfaces.safety import ConfinesLoad
+from outlast._internal.lab.interfaces.service import SERVICES, with_kinds
+from outlast._internal.lab.interfaces.supervisor import require_lab_tasks
+from outlast._internal.lab.interfaces.wait import wait_until_ready
+from outlast._internal.lab.routes.registry import with_route
+from outlast._internal.results.checkers.base import Finding, Verdict, worst
+from outlast._internal.results.checkers.overload import excused, figures
+from outlast._internal.results.history.lateness import Lateness
+from outlast._internal.results.history.store import is_stored, load_run
+from outlast._internal.results.report.run_report import RunReport, run_report
+from outlast._internal.results.report.suite_report import (
+    CodeCheckReport,
+    MemberReport,
+    SkippedReport,
+    SuiteReport,
+)
 
 __all__ = [
     "Stage",

@@ -9,11 +9,11 @@ from typing import Annotated
 from pydantic import AfterValidator
 from pydantic.dataclasses import dataclass
 
-from outlast.config.document import did_you_mean
-from outlast.config.fields import STRICT, Line, Name, Switch, problem
-from outlast.config.loader import DRILLS, PRESETS
-from outlast.config.overrides import split_overrides
-from outlast.errors import ConfigError
+from outlast._internal.base.config.document import did_you_mean
+from outlast._internal.base.config.fields import STRICT, Line, Name, Switch, problem
+from outlast._internal.base.config.loader import DRILLS, PRESETS
+from outlast._internal.base.config.overrides import split_overrides
+from outlast._internal.base.errors import ConfigError
 
 
 def _one_of(known: Mapping[str, object], kind: str) -> Callable[[str], str]:
@@ -53,7 +53,7 @@ _Preset = Annotated[Name, AfterValidator(_one_of(PRESETS, "preset"))]
 class ExpectedEntry:
     """The ``expected`` section of a test case in a suite file: the failure that its drill should find.
 
-    ``outlast.systems.weaknesses.Expected`` explains the keys.
+    ``lab.interfaces.weaknesses.Expected`` explains the keys.
     """
 
     why: Line

@@ -8,15 +8,15 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from typing import Final
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters.health import wait_until_whole
-from outlast.errors import ClusterError
-from outlast.experiments.suites.suite import Stage
-from outlast.faults.base import with_defaults
-from outlast.faults.registry import fault
-from outlast.history.documents import JSON
-from outlast.run.injections import Injections
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.drill.faults.base import with_defaults
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.run.injections import Injections
+from outlast._internal.experiments.suites.suite import Stage
+from outlast._internal.lab.clusters.health import wait_until_whole
+from outlast._internal.results.checkers.base import Finding, Verdict
 
 WHOLE_TIMEOUT_S: Final = 120.0
 

@@ -4,12 +4,12 @@ These are synchronous wrappers around Outlast's asynchronous code, which runs in
 (``loop_thread``). See docs/guides/pytest.md.
 """
 
-from outlast.api.base import ClusterHandle as Cluster
-from outlast.api.base import Limits
-from outlast.api.dsn_cluster import DsnCluster
-from outlast.api.factory import attached, cluster
-from outlast.api.lab_cluster import Injected, OwnCluster
-from outlast.api.recording import Recorded, Recording
+from outlast._internal.frontends.api.base import ClusterHandle as Cluster
+from outlast._internal.frontends.api.base import Limits
+from outlast._internal.frontends.api.dsn_cluster import DsnCluster
+from outlast._internal.frontends.api.factory import attached, cluster
+from outlast._internal.frontends.api.lab_cluster import Injected, OwnCluster
+from outlast._internal.frontends.api.recording import Recorded, Recording
 
 FoundCluster = DsnCluster
 """An alias of ``DsnCluster``, kept for compatibility with earlier releases."""

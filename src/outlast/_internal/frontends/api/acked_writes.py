@@ -9,9 +9,9 @@ from typing import Any, Final
 import psycopg
 from psycopg import sql
 
-from outlast.errors import ClusterError, ConfigError
-from outlast.history.wording import plural
-from outlast.plugins.postgres.servers.views import Connection
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.base.wording import plural
+from outlast._internal.postgres.servers.views import Connection
 
 NAMED_MAX: Final = 10
 READ_TIMEOUT_S: Final = 60.0

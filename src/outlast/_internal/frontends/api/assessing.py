@@ -10,22 +10,22 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final, Literal, overload
 
-from outlast._secrets import redacted_command
-from outlast.api.loop_thread import LoopThread
-from outlast.clock import now_ns
-from outlast.errors import ConfigError
-from outlast.experiments.assess._local_labs import local_labs
-from outlast.experiments.assess._selection import FailureSelection, failure_names
-from outlast.experiments.assess.assessor import AssessmentRequest, Assessor, with_programs
-from outlast.experiments.assess.objectives import read_objectives
-from outlast.history._assessment_plan import AssessmentPlan
-from outlast.history.assessment import Assessment
-from outlast.hosts.state import new_run_folder
-from outlast.plugins._stack.assessed import read_assessed
-from outlast.plugins._stack.own_files import review_for_lab
-from outlast.plugins.postgres.importers.evidence import ImportOptions
-from outlast.report.assessment._headline import early_verdict
-from outlast.units import parse_duration_s
+from outlast._internal.assess.assessor import AssessmentRequest, Assessor, with_programs
+from outlast._internal.assess.local_labs import local_labs
+from outlast._internal.assess.objectives import read_objectives
+from outlast._internal.assess.report.headline import early_verdict
+from outlast._internal.assess.selection import FailureSelection, failure_names
+from outlast._internal.assess.sources.assessed import read_assessed
+from outlast._internal.assess.sources.own_files import review_for_lab
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.secrets import redacted_command
+from outlast._internal.base.units import parse_duration_s
+from outlast._internal.frontends.api.loop_thread import LoopThread
+from outlast._internal.lab.hosts.state import new_run_folder
+from outlast._internal.results.history.assessment import Assessment
+from outlast._internal.results.history.assessment_plan import AssessmentPlan
+from outlast._internal.translate.evidence import ImportOptions
 
 _LOG: Final = logging.getLogger("outlast.assess")
 

@@ -8,20 +8,20 @@ from pathlib import Path
 
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.api.base import Limits
-from outlast.api.connection_info import ConnectionInfo
-from outlast.api.lab_cluster import OwnCluster
-from outlast.errors import ConfigError
-from outlast.plugins.attached.attachment import attach, attached_briefly, read_file
-from outlast.plugins.attached.compose_lab import attach_project
-from outlast.plugins.attached.discovery import discover
-from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.plugins.attached.spec import parse_grants
-from outlast.plugins.postgres.servers.remote_probe import defaults
-from outlast.plugins.postgres.servers.views import Connection
-from outlast.systems.base import Cluster
-from outlast.systems.safety import in_use
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.frontends.api.base import Limits
+from outlast._internal.frontends.api.connection_info import ConnectionInfo
+from outlast._internal.frontends.api.lab_cluster import OwnCluster
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.safety import in_use
+from outlast._internal.lab.interfaces.wait import wait_until_ready
+from outlast._internal.places.attached.attachment import attach, attached_briefly, read_file
+from outlast._internal.places.attached.compose_lab import attach_project
+from outlast._internal.places.attached.discovery import discover
+from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.places.attached.spec import parse_grants
+from outlast._internal.postgres.servers.remote_probe import defaults
+from outlast._internal.postgres.servers.views import Connection
 
 
 class AttachedHandle(OwnCluster):

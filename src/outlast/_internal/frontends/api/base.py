@@ -10,15 +10,20 @@ from typing import Any, Final, TypeVar
 
 import psycopg
 
-from outlast.api.acked_writes import READ_TIMEOUT_S, describe_missing, read_values, values_query
-from outlast.api.connection_info import ConnectionInfo
-from outlast.api.loop_thread import LoopThread
-from outlast.clock import deadline_ns, now_ns
-from outlast.errors import ClusterError, ConfigError, OutlastError
-from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers.remote_probe import defaults
-from outlast.plugins.postgres.servers.views import Connection
-from outlast.systems.base import ClusterView, NodeView, Role
+from outlast._internal.base.clock import deadline_ns, now_ns
+from outlast._internal.base.errors import ClusterError, ConfigError, OutlastError
+from outlast._internal.frontends.api.acked_writes import (
+    READ_TIMEOUT_S,
+    describe_missing,
+    read_values,
+    values_query,
+)
+from outlast._internal.frontends.api.connection_info import ConnectionInfo
+from outlast._internal.frontends.api.loop_thread import LoopThread
+from outlast._internal.lab.interfaces.base import ClusterView, NodeView, Role
+from outlast._internal.postgres.servers.any_encoding import open_connection
+from outlast._internal.postgres.servers.remote_probe import defaults
+from outlast._internal.postgres.servers.views import Connection
 
 T = TypeVar("T")
 

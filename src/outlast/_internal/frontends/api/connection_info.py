@@ -10,8 +10,8 @@ from urllib.parse import quote, urlencode
 
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.servers.dsn import multi_host_dsn
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.postgres.servers.dsn import multi_host_dsn
 
 ATTRIBUTES: Final[Mapping[str, str]] = {
     "primary": "read-write",

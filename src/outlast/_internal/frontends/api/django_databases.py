@@ -10,11 +10,11 @@ from django.db.backends.base.base import NO_DB_ALIAS
 from psycopg import sql
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.api.base import ClusterHandle
-from outlast.api.lab_cluster import OwnCluster
-from outlast.errors import ClusterError, ConfigError
-from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.routes.registry import DEFAULT_ROUTE, own_route
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.frontends.api.base import ClusterHandle
+from outlast._internal.frontends.api.lab_cluster import OwnCluster
+from outlast._internal.lab.routes.registry import DEFAULT_ROUTE, own_route
+from outlast._internal.places.attached.guarded import AttachedCluster
 
 CONNECT_TIMEOUT_S: Final = 10
 SERVER_OPTIONS: Final = ("host", "hostaddr", "port", "dbname", "user", "password", "passfile", "service")

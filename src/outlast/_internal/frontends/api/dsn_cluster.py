@@ -10,15 +10,15 @@ from typing import Any, NoReturn
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.api.base import ClusterHandle, Limits
-from outlast.api.connection_info import ConnectionInfo
-from outlast.api.loop_thread import LoopThread
-from outlast.errors import ConfigError, UnavailableError
-from outlast.plugins.postgres.servers.dsn import per_host
-from outlast.plugins.postgres.servers.foreign_cluster import HIDDEN, as_view, look
-from outlast.plugins.postgres.servers.remote_probe import defaults
-from outlast.plugins.postgres.servers.views import Connection
-from outlast.systems.base import ClusterView, Role
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.frontends.api.base import ClusterHandle, Limits
+from outlast._internal.frontends.api.connection_info import ConnectionInfo
+from outlast._internal.frontends.api.loop_thread import LoopThread
+from outlast._internal.lab.interfaces.base import ClusterView, Role
+from outlast._internal.postgres.servers.dsn import per_host
+from outlast._internal.postgres.servers.foreign_cluster import HIDDEN, as_view, look
+from outlast._internal.postgres.servers.remote_probe import defaults
+from outlast._internal.postgres.servers.views import Connection
 
 FAILOVER_S = 60.0
 _OWN = ("host", "hostaddr", "port", "dbname", "user", "passfile", "target_session_attrs")

@@ -13,15 +13,15 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Final
 
-from outlast._secrets import redacted_log, redacted_value
-from outlast.api.lab_cluster import OwnCluster
-from outlast.api.recording import Recording
-from outlast.clock import deadline_ns, now_ns, timestamp
-from outlast.clusters import lookup
-from outlast.config import to_document
-from outlast.errors import ClusterError, OutlastError
-from outlast.hosts.state import new_run_folder
-from outlast.run._stored_configuration import known_secrets
+from outlast._internal.base.clock import deadline_ns, now_ns, timestamp
+from outlast._internal.base.config import to_document
+from outlast._internal.base.errors import ClusterError, OutlastError
+from outlast._internal.base.secrets import redacted_log, redacted_value
+from outlast._internal.drill.run.stored_configuration import known_secrets
+from outlast._internal.frontends.api.lab_cluster import OwnCluster
+from outlast._internal.frontends.api.recording import Recording
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.state import new_run_folder
 
 LOG_BYTES_MAX: Final = 5 * 1024**2
 NAME_MAX: Final = 80

@@ -9,16 +9,16 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.api.attached_cluster import AttachedHandle
-from outlast.api.base import Limits
-from outlast.api.dsn_cluster import DsnCluster
-from outlast.api.lab_cluster import OwnCluster
-from outlast.clusters import lookup
-from outlast.config import load_cluster
-from outlast.errors import ConfigError
-from outlast.history.fast_forward import FAST_FORWARD
-from outlast.plugins import DEFAULT_SYSTEM
-from outlast.routes.registry import with_route
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.frontends.api.attached_cluster import AttachedHandle
+from outlast._internal.frontends.api.base import Limits
+from outlast._internal.frontends.api.dsn_cluster import DsnCluster
+from outlast._internal.frontends.api.lab_cluster import OwnCluster
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.routes.registry import with_route
+from outlast._internal.plugins import DEFAULT_SYSTEM
+from outlast._internal.results.history.fast_forward import FAST_FORWARD
 
 NAME_BYTES: Final = 3
 STEM_MAX: Final = 30

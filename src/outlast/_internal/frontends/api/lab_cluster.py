@@ -17,40 +17,40 @@ from typing import Any
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.api.acked_writes import READ_TIMEOUT_S
-from outlast.api.base import ClusterHandle, Limits
-from outlast.api.connection_info import ConnectionInfo
-from outlast.api.loop_thread import LoopThread
-from outlast.api.recording import LONGEST_S, SEED_BITS, Recorded, Recording
-from outlast.checkers.definition import LIMITS
-from outlast.clock import deadline_ns, now_ns, seconds_between
-from outlast.clusters import lifecycle, lookup
-from outlast.clusters import operation as operate
-from outlast.clusters._restart import start_on_request
-from outlast.clusters.removal import take_down
-from outlast.clusters.service_registry import log_files, with_services
-from outlast.config import ClusterSpec, DrillSpec, WorkloadSpec
-from outlast.config.target_lists import join_targets
-from outlast.errors import ClusterError, ConfigError, FaultError, UnavailableError
-from outlast.faults import journal
-from outlast.faults.base import Fault, with_defaults
-from outlast.faults.fast_forward import unsupported_reason
-from outlast.faults.registry import fault as fault_named
-from outlast.faults.target_validation import check_injection
-from outlast.history.documents import JSON
-from outlast.hosts import certificates
-from outlast.plugins.postgres.servers.views import Connection
-from outlast.report.fault_report import ending_note
-from outlast.routes.registry import route as route_to
-from outlast.run.injections import Injections, OpenInjection
-from outlast.run.nemesis import FAILOVER_GRACE_S
-from outlast.run.operator import operator
-from outlast.systems._sealed_hosts import entry_ports
-from outlast.systems.base import Cluster, ClusterView, HasServers, Role, Switchable
-from outlast.systems.safety import adapted
-from outlast.systems.wait import wait_until_ready
-from outlast.units import parse_rate_per_s
-from outlast.workloads import WORKLOADS
+from outlast._internal.base.clock import deadline_ns, now_ns, seconds_between
+from outlast._internal.base.config import ClusterSpec, DrillSpec, WorkloadSpec
+from outlast._internal.base.config.target_lists import join_targets
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError, ConfigError, FaultError, UnavailableError
+from outlast._internal.base.units import parse_rate_per_s
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import Fault, with_defaults
+from outlast._internal.drill.faults.fast_forward import unsupported_reason
+from outlast._internal.drill.faults.registry import fault as fault_named
+from outlast._internal.drill.faults.target_validation import check_injection
+from outlast._internal.drill.run.injections import Injections, OpenInjection
+from outlast._internal.drill.run.nemesis import FAILOVER_GRACE_S
+from outlast._internal.drill.run.operator import operator
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.frontends.api.acked_writes import READ_TIMEOUT_S
+from outlast._internal.frontends.api.base import ClusterHandle, Limits
+from outlast._internal.frontends.api.connection_info import ConnectionInfo
+from outlast._internal.frontends.api.loop_thread import LoopThread
+from outlast._internal.frontends.api.recording import LONGEST_S, SEED_BITS, Recorded, Recording
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.clusters import operation as operate
+from outlast._internal.lab.clusters.removal import take_down
+from outlast._internal.lab.clusters.restart import start_on_request
+from outlast._internal.lab.clusters.service_registry import log_files, with_services
+from outlast._internal.lab.hosts import certificates
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView, HasServers, Role, Switchable
+from outlast._internal.lab.interfaces.safety import adapted
+from outlast._internal.lab.interfaces.sealed_hosts import entry_ports
+from outlast._internal.lab.interfaces.wait import wait_until_ready
+from outlast._internal.lab.routes.registry import route as route_to
+from outlast._internal.postgres.servers.views import Connection
+from outlast._internal.results.checkers.definition import LIMITS
+from outlast._internal.results.report.fault_report import ending_note
 
 LOG = logging.getLogger("outlast")
 

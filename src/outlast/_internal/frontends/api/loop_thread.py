@@ -14,7 +14,7 @@ from collections.abc import Coroutine
 from concurrent.futures import Future
 from typing import Any, Final, TypeVar
 
-from outlast.errors import HarnessError
+from outlast._internal.base.errors import HarnessError
 
 T = TypeVar("T")
 

@@ -14,9 +14,9 @@ import pytest
 from django.conf import settings
 from django.test import SimpleTestCase, TestCase
 
-from outlast.api import _django_databases as databases
-from outlast.api.base import ClusterHandle
-from outlast.errors import ConfigError, OutlastError, UnavailableError
+from outlast._internal.base.errors import ConfigError, OutlastError, UnavailableError
+from outlast._internal.frontends.api import django_databases as databases
+from outlast._internal.frontends.api.base import ClusterHandle
 
 _AFTER_DATABASE_SETUP: Final = ("ha_cluster", "_django_setup_unittest")
 """The fixtures that must be set up after the test database.

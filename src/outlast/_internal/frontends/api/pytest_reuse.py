@@ -9,7 +9,7 @@ from typing import Final
 import pytest
 from _pytest.runner import runtestprotocol  # pytest has no public way to run a test again
 
-from outlast.run.kept_lab import KeptLab
+from outlast._internal.drill.run.kept_lab import KeptLab
 
 NAME: Final = "outlast-reuse"
 

@@ -12,25 +12,25 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final
 
-from outlast._secrets import redacted_command
-from outlast.api.loop_thread import LoopThread
-from outlast.checkers.base import Verdict
-from outlast.config import DrillSpec
-from outlast.errors import ClusterError, ConfigError
-from outlast.history._programs import OUTPUT_FILE
-from outlast.history.documents import JSON
-from outlast.hosts.state import new_run_folder
-from outlast.report.findings import CheckResult
-from outlast.run.conclude import RunResult
-from outlast.run.drill import run_drill
-from outlast.run.injections import Injections
-from outlast.run.load import CLIENT_HOST
-from outlast.run.manual_nemesis import ManualNemesis
-from outlast.run.prepare import plan_drill, prepare_drill
-from outlast.run.request import RunRequest
-from outlast.systems.base import Cluster
-from outlast.workloads import WORKLOADS
-from outlast.workloads.base import OwnProgram
+from outlast._internal.base.config import DrillSpec
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.base.secrets import redacted_command
+from outlast._internal.drill.run.conclude import RunResult
+from outlast._internal.drill.run.drill import run_drill
+from outlast._internal.drill.run.injections import Injections
+from outlast._internal.drill.run.load import CLIENT_HOST
+from outlast._internal.drill.run.manual_nemesis import ManualNemesis
+from outlast._internal.drill.run.prepare import plan_drill, prepare_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.base import OwnProgram
+from outlast._internal.frontends.api.loop_thread import LoopThread
+from outlast._internal.lab.hosts.state import new_run_folder
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.programs import OUTPUT_FILE
+from outlast._internal.results.report.findings import CheckResult
 
 LONGEST_S: Final = 24 * 3600.0
 SEED_BITS: Final = 31

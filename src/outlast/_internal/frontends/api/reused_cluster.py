@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from outlast.api.lab_cluster import OwnCluster
-from outlast.clusters import lifecycle
-from outlast.errors import ConfigError
-from outlast.run.conclude import recover
-from outlast.run.kept_lab import KeptLab, is_symmetric, reuse_obstacle
-from outlast.systems.base import Cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.run.conclude import recover
+from outlast._internal.drill.run.kept_lab import KeptLab, is_symmetric, reuse_obstacle
+from outlast._internal.frontends.api.lab_cluster import OwnCluster
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.interfaces.base import Cluster
 
 
 class ReusedCluster(OwnCluster):

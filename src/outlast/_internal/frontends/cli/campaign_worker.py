@@ -10,10 +10,10 @@ from __future__ import annotations
 import json
 import sys
 
-from outlast import timeout_scaling
-from outlast.cli._worker_exit import exit_on_sigterm, removed_at_exit
-from outlast.cli.main import run
-from outlast.run.kept_lab import KEPT_LAB, KeptLab
+from outlast._internal.base import timeout_scaling
+from outlast._internal.drill.run.kept_lab import KEPT_LAB, KeptLab
+from outlast._internal.frontends.cli.main import run
+from outlast._internal.frontends.cli.worker_exit import exit_on_sigterm, removed_at_exit
 
 
 def serve(kept: KeptLab) -> None:

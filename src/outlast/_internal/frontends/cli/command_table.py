@@ -9,7 +9,7 @@ GROUPS: Final[Mapping[str, Mapping[str, tuple[str, str]]]] = {
     "Test a cluster": {
         "drill": ("experiments.drills", "Inject a failure under load; report data loss and downtime"),
         "suite": ("experiments.suites", "Run a group of related drills"),
-        "assess": ("experiments.assess", "Find the weaknesses of your configuration and verify a fix"),
+        "assess": ("assess.command", "Find the weaknesses of your configuration and verify a fix"),
         "chaos": ("experiments.chaos", "Inject random faults under load"),
         "soak": ("experiments.soak", "Fail over repeatedly, for minutes or days"),
         "campaign": ("experiments.campaigns", "Repeat a drill to measure how often it fails"),
@@ -64,7 +64,7 @@ GROUPS: Final[Mapping[str, Mapping[str, tuple[str, str]]]] = {
         "doctor": ("tools.doctor", "Check that this machine can run labs, or diagnose a lab"),
         "examples": ("tools.example_files", "Copy the example clusters, drills, applications and CI jobs"),
         "validate": ("tools.validate", "Validate a cluster file or a drill file"),
-        "collect": ("tools._collect", "Copy a cluster's configuration from its hosts over SSH"),
+        "collect": ("tools.collect", "Copy a cluster's configuration from its hosts over SSH"),
         "import": ("tools.imports", "Create a cluster file from your existing configuration"),
         "install": ("tools.install", "Download PostgreSQL or another program"),
         "image": ("tools.images", "Build, list or remove the Docker images for labs"),

@@ -7,7 +7,7 @@ import os
 import sys
 from typing import Final
 
-from outlast.report.literal import literal
+from outlast._internal.results.report.literal import literal
 
 ANSWER_TIMEOUT_S: Final = 300.0
 _DECLINED: Final[set[str]] = set()

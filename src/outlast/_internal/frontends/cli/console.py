@@ -13,9 +13,9 @@ from rich.live import Live
 from rich.segment import Segment
 from rich.table import Table
 
-from outlast.cli.output import MANNER, log_line, say
-from outlast.plugins.postgres.builds.fetch_consent import CONFIRM
-from outlast.report.literal import literal_text
+from outlast._internal.frontends.cli.output import MANNER, log_line, say
+from outlast._internal.postgres.builds.fetch_consent import CONFIRM
+from outlast._internal.results.report.literal import literal_text
 
 PLAIN_WIDTH: Final = 10_000
 """The line width for output to a file or a pipe. It is large enough that no table cell is wrapped."""
@@ -103,7 +103,9 @@ class Reporter:
 
     async def _confirm(self, question: str) -> bool:
         """Ask a yes-or-no question, and hide the progress line until it is answered."""
-        from outlast.cli.confirmation import confirm  # Imported here, because most commands ask no questions.
+        from outlast._internal.frontends.cli.confirmation import (
+            confirm,  # Imported here, because most commands ask no questions.
+        )
 
         if self._status is not None:
             self._status.stop()

@@ -15,12 +15,12 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 from click.core import ParameterSource
 
-from outlast.cli.examples import EXAMPLES
-from outlast.cli.help_text import HelpContext
-from outlast.cli.output import MANNER
-from outlast.cli.value_type import ValueType
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.builds.fetch_consent import VARIABLE as FETCH_VARIABLE
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.frontends.cli.examples import EXAMPLES
+from outlast._internal.frontends.cli.help_text import HelpContext
+from outlast._internal.frontends.cli.output import MANNER
+from outlast._internal.frontends.cli.value_type import ValueType
+from outlast._internal.postgres.builds.fetch_consent import VARIABLE as FETCH_VARIABLE
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
@@ -83,7 +83,7 @@ class Name(ValueType[str]):
         # Imported here, because only shell completion needs these modules.
         from click.shell_completion import CompletionItem
 
-        from outlast.cli.tools.listing import KINDS
+        from outlast._internal.frontends.cli.tools.listing import KINDS
 
         names = [str(entry["name"]) for entry in KINDS[self._kind]()]
         return [CompletionItem(name) for name in names if name.startswith(incomplete)]
@@ -131,7 +131,7 @@ def _fetch_option() -> click.Option:
 def equip(command: click.Command, name: str) -> None:
     """Add the common options, examples, environment variables and completion to a command. This is idempotent."""
     # Imported here, because listing the commands does not need this module.
-    from outlast.cli.options import ProgramCommand
+    from outlast._internal.frontends.cli.options import ProgramCommand
 
     if command.context_class is not HelpContext and not isinstance(command, ProgramCommand):
         # A ProgramCommand does not get these options, because a program such as psql has its own -v and -q.
@@ -167,7 +167,7 @@ def configured(is_command: Callable[[str], bool]) -> dict[str, Any]:
         return {}
     import tomllib  # Imported here, because most users have no configuration file.
 
-    from outlast.config.document import read_text
+    from outlast._internal.base.config.document import read_text
 
     try:
         sections = tomllib.loads(read_text(file))

@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 
 import click
 
-from outlast.cli.output import warn
-from outlast.errors import ConfigError
-from outlast.history._lab_differences import ACCEPT_OPTION, decisive_summary, described
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import ACCEPT_OPTION, decisive_summary, described
+from outlast._internal.frontends.cli.output import warn
 
 if TYPE_CHECKING:
-    from outlast.config import ClusterSpec
+    from outlast._internal.base.config import ClusterSpec
 
 accept_option = click.option(
     ACCEPT_OPTION,

@@ -11,10 +11,10 @@ from typing import Final
 
 import click
 
-from outlast._secrets import redacted_log, secrets_in
-from outlast.cli.options import own_words
-from outlast.cli.output import MANNER, print_json
-from outlast.errors import OutlastError, UnavailableError
+from outlast._internal.base.errors import OutlastError, UnavailableError
+from outlast._internal.base.secrets import redacted_log, secrets_in
+from outlast._internal.frontends.cli.options import own_words
+from outlast._internal.frontends.cli.output import MANNER, print_json
 
 USAGE: Final = 64
 OUR_FAULT: Final = 70
@@ -134,8 +134,8 @@ def _complain(failure: CommandFailure) -> None:
     """Print an error and its hint to stderr, without interpreting markup."""
     from rich.text import Text  # Imported here, so that a successful command does not have to load Rich.
 
-    from outlast.cli.console import ERR
-    from outlast.report.literal import literal_text
+    from outlast._internal.frontends.cli.console import ERR
+    from outlast._internal.results.report.literal import literal_text
 
     ERR.print(Text.assemble(("error: ", "bold red"), literal_text(failure.message)))
     if failure.hint:

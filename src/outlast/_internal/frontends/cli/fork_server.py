@@ -1,6 +1,6 @@
 """A server that imports a drill's modules once, and forks a process for each run.
 
-Its client is ``experiments/campaigns/_forked_runs.py``. Each request on stdin holds the runs' directory and four file
+Its client is ``experiments/campaigns/forked_runs.py``. Each request on stdin holds the runs' directory and four file
 descriptors: a command socket, stdout, stderr, and a socket that receives the PID and later the exit status. The
 forked process reads a command and runs it. It then exits, or answers that it has kept the lab for another command. The
 kernel sends SIGTERM to the runs when this process ends.
@@ -25,32 +25,32 @@ from typing import Final, NoReturn
 # Importing numpy starts OpenBLAS's threads unless this is set first. A process with threads cannot fork safely.
 os.environ["OPENBLAS_NUM_THREADS"] = "1"
 
-from outlast import timeout_scaling
-from outlast._polling import SAVES_CPU
-from outlast.cli._worker_exit import exit_on_sigterm, removed_at_exit
-from outlast.cli.main import run
-from outlast.errors import ClusterError
-from outlast.hosts.agent.serve import detach, run_to_exit
-from outlast.hosts.agent.syscalls import die_with_parent
-from outlast.hosts.state import RUNS
-from outlast.run._shared_lab import HandedLab
-from outlast.run.kept_lab import KEPT_LAB
-from outlast.systems._start_copy import START_COPY, StartCopy
+from outlast._internal.base import timeout_scaling
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.polling import SAVES_CPU
+from outlast._internal.drill.run.kept_lab import KEPT_LAB
+from outlast._internal.drill.run.shared_lab import HandedLab
+from outlast._internal.frontends.cli.main import run
+from outlast._internal.frontends.cli.worker_exit import exit_on_sigterm, removed_at_exit
+from outlast._internal.lab.hosts.agent.serve import detach, run_to_exit
+from outlast._internal.lab.hosts.agent.syscalls import die_with_parent
+from outlast._internal.lab.hosts.state import RUNS
+from outlast._internal.lab.interfaces.start_copy import START_COPY, StartCopy
 
 _MODULES: Final = (
-    "outlast.cli.experiments.drills",
-    "outlast.hosts.netns.runtime",
-    "outlast.checkers.checks",
-    "outlast.plugins.postgres.clients.sql_load",
-    "outlast.plugins.postgres.clients.sql_final_read",
+    "outlast._internal.frontends.cli.experiments.drills",
+    "outlast._internal.lab.hosts.netns.runtime",
+    "outlast._internal.results.checkers.checks",
+    "outlast._internal.postgres.clients.sql_load",
+    "outlast._internal.postgres.clients.sql_final_read",
     "numpy.ma",
 )
 _REAP_S: Final = 0.2
 
 
 def _warm_up(systems: list[str]) -> None:
-    from outlast.run.cause_rules import rules_of
-    from outlast.systems.registry import system
+    from outlast._internal.drill.run.cause_rules import rules_of
+    from outlast._internal.lab.interfaces.registry import system
 
     for module in _MODULES:
         import_module(module)

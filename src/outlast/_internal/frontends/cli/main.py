@@ -14,11 +14,11 @@ from typing import Final
 import click
 
 import outlast
-from outlast.cli import conventions
-from outlast.cli.command_table import GROUPS
-from outlast.cli.help_text import HelpContext
-from outlast.cli.output import MANNER, warn
-from outlast.former_name import FORMER_NAME, variable_warnings
+from outlast._internal.base.former_name import FORMER_NAME, variable_warnings
+from outlast._internal.frontends.cli import conventions
+from outlast._internal.frontends.cli.command_table import GROUPS
+from outlast._internal.frontends.cli.help_text import HelpContext
+from outlast._internal.frontends.cli.output import MANNER, warn
 
 READER_GONE: Final = 141
 COLLECT_AFTER: Final = (20_000, 20, 20)
@@ -66,7 +66,9 @@ class LazyGroup(click.Group):
         cmd_name = ALIASES.get(cmd_name, cmd_name)
         if cmd_name not in COMMANDS:
             return None
-        commands: tuple[click.Command, ...] = import_module(f"outlast.cli.{COMMANDS[cmd_name]}").COMMANDS
+        commands: tuple[click.Command, ...] = import_module(
+            f"outlast._internal.frontends.cli.{COMMANDS[cmd_name]}"
+        ).COMMANDS
         command = next(command for command in commands if command.name == cmd_name)
         conventions.equip(command, cmd_name)
         return command
@@ -88,7 +90,9 @@ class LazyGroup(click.Group):
         name = args[0]
         command = self.get_command(ctx, name)
         if command is None and not name.startswith("-") and not ctx.resilient_parsing:
-            from outlast.config.document import did_you_mean  # slow to import, and rarely needed
+            from outlast._internal.base.config.document import (
+                did_you_mean,  # slow to import, and rarely needed
+            )
 
             hint = did_you_mean(name, [*COMMANDS, *ALIASES]) or ""
             more = hint if hint.startswith("did") else "run 'outlast --help' to list the commands"
@@ -126,7 +130,7 @@ def _warn_of_hidden_directories(args: list[str]) -> None:
     words = [part for word in args for part in word.split("=", 1)]
     for before, name in itertools.pairwise(words):
         if before in ("--system", "up", "assess", "validate") and os.path.isdir(name):  # noqa: PTH112
-            from outlast.config.loader import PRESETS  # slow to import
+            from outlast._internal.base.config.loader import PRESETS  # slow to import
 
             if name in PRESETS:
                 warn(f"{name} selects Outlast's preset; to test the files in that directory, write ./{name}")
@@ -180,7 +184,9 @@ def run(arguments: list[str], command: click.Command = outlast_command, program:
         os.close(nowhere)
         return READER_GONE
     except (Exception, KeyboardInterrupt) as error:  # noqa: BLE001 - the last resort
-        from outlast.cli.failure import tell  # imported late, because most commands do not fail
+        from outlast._internal.frontends.cli.failure import (
+            tell,  # imported late, because most commands do not fail
+        )
 
         return tell(error, arguments)
     finally:

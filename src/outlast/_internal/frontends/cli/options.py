@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import click
 
-from outlast._secrets import redacted_command
-from outlast.cli.value_type import RegisteredChoice, ValueType
-from outlast.errors import ConfigError
-from outlast.units import parse_duration_s
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.secrets import redacted_command
+from outlast._internal.base.units import parse_duration_s
+from outlast._internal.frontends.cli.value_type import RegisteredChoice, ValueType
 
 if TYPE_CHECKING:
-    from outlast.run.request import RunRequest
+    from outlast._internal.drill.run.request import RunRequest
 
 F = TypeVar("F", bound=Callable[..., object])
 
@@ -142,7 +142,9 @@ class RunOptions:
             replay: The command line that repeats the run.
             say: Called with each progress message.
         """
-        from outlast.run.request import RunRequest  # Imported here, because most commands start no run.
+        from outlast._internal.drill.run.request import (
+            RunRequest,  # Imported here, because most commands start no run.
+        )
 
         return RunRequest(
             seed=self.seed,
@@ -242,13 +244,13 @@ def collect(into: type, *options: Decorator) -> Decorator:
 
 def _routes() -> Iterable[str]:
     # Imported here, because most commands do not need the configuration modules.
-    from outlast.config.choices import route_names
+    from outlast._internal.base.config.choices import route_names
 
     return route_names()
 
 
 def _runtimes() -> Iterable[str]:
-    from outlast.registry import Registry
+    from outlast._internal.base.registry import Registry
 
     return iter(Registry("runtimes"))
 
@@ -325,12 +327,12 @@ def seed_option(
 def webhook_option(command: F) -> F:
     """Add ``--webhook URL``, which receives failovers, alerts and verdicts.
 
-    The option passes the URL to ``outlast.notify.webhook.choose``, and not to the command.
+    The option passes the URL to ``drill.notify.webhook.choose``, and not to the command.
     """
 
     def chosen(_context: click.Context, _param: click.Parameter, url: str | None) -> None:
         # Imported here, because most commands send no notifications.
-        from outlast.notify.webhook import choose, receiver
+        from outlast._internal.drill.notify.webhook import choose, receiver
 
         if url is not None:
             choose(url)

@@ -21,12 +21,12 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from outlast._private_files import write_private
-from outlast.errors import ConfigError
-from outlast.report.literal import literal
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.private_files import write_private
+from outlast._internal.results.report.literal import literal
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 
 def open_closed_streams() -> None:

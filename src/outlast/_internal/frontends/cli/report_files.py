@@ -6,13 +6,13 @@ import contextlib
 from collections.abc import Sequence
 from pathlib import Path
 
-from outlast.errors import ConfigError
+from outlast._internal.base.errors import ConfigError
 
 
 def check_outputs(sources: Sequence[str], html_file: str | None, junit_file: str | None) -> None:
     """Raise ConfigError for a bad ``--html`` path, or if a report would overwrite an input or a non-HTML/XML file."""
     if html_file is not None:
-        from outlast.report.html.write import check_page_file
+        from outlast._internal.results.report.html.write import check_page_file
 
         check_page_file(Path(html_file))
     check_overwrites(sources, html_file, junit_file)

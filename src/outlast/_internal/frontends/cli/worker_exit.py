@@ -8,7 +8,7 @@ import signal
 import sys
 from collections.abc import Iterator
 
-from outlast.run.kept_lab import KeptLab
+from outlast._internal.drill.run.kept_lab import KeptLab
 
 
 def exit_on_sigterm() -> None:

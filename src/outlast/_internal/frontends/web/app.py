@@ -20,18 +20,18 @@ from fastapi.responses import FileResponse, HTMLResponse, JSONResponse, Streamin
 from starlette.exceptions import HTTPException
 
 import outlast
-from outlast.errors import ClusterError, ConfigError, HostError, OutlastError, UnavailableError
-from outlast.history.store import load_run
-from outlast.hosts.state import run_folder
-from outlast.plugins.monitoring.page import PAGE_FILES, SHARED_FILES
-from outlast.report.html import page_of
-from outlast.web.api import drills, labs
-from outlast.web.api.actions import HubDependency
-from outlast.web.api.models import Name, SessionRequest
-from outlast.web.guard import Guard, GuardMiddleware
-from outlast.web.hub import Hub
+from outlast._internal.base.errors import ClusterError, ConfigError, HostError, OutlastError, UnavailableError
+from outlast._internal.frontends.web.api import drills, labs
+from outlast._internal.frontends.web.api.actions import HubDependency
+from outlast._internal.frontends.web.api.models import Name, SessionRequest
+from outlast._internal.frontends.web.guard import Guard, GuardMiddleware
+from outlast._internal.frontends.web.hub import Hub
+from outlast._internal.lab.hosts.state import run_folder
+from outlast._internal.monitoring.page import PAGE_FILES, SHARED_FILES
+from outlast._internal.results.history.store import load_run
+from outlast._internal.results.report.html import page_of
 
-STATIC: Final = Path(str(files("outlast.web"))) / "static"
+STATIC: Final = Path(str(files("outlast._internal.frontends.web"))) / "static"
 _STATIC_FILES: Final = ("live.css", "live.js", "topology.js", "panels.js", "controls.js")
 _RUN_NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 

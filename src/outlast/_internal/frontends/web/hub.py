@@ -11,12 +11,12 @@ import json
 from collections.abc import AsyncIterator
 from typing import Final
 
-from outlast.clusters import lookup
-from outlast.history.documents import JSON
-from outlast.hosts.state import labs_folder, runs_folder
-from outlast.web.jobs import CommandJob, JobList
-from outlast.web.lab_watch import LabWatch
-from outlast.web.run_index import RunIndex
+from outlast._internal.base.documents import JSON
+from outlast._internal.frontends.web.jobs import CommandJob, JobList
+from outlast._internal.frontends.web.lab_watch import LabWatch
+from outlast._internal.frontends.web.run_index import RunIndex
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.state import labs_folder, runs_folder
 
 WAITING_MAX: Final = 500
 """The maximum length of one browser page's event queue. On overflow, the stream ends and the page reconnects."""

@@ -6,24 +6,24 @@ import random
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from outlast.clusters import lookup
-from outlast.config import (
+from outlast._internal.base.config import (
     drill_names,
     preset_names,
     split_overrides,
 )
-from outlast.config.loader import load_drill_to_run
-from outlast.errors import ConfigError, OutlastError, UnavailableError
-from outlast.experiments.single_drill import requested_cluster
-from outlast.faults import journal
-from outlast.faults.base import Fault, with_defaults
-from outlast.faults.registry import fault, faults
-from outlast.faults.target_validation import check_injection
-from outlast.faults.targets import check_link_target, resolve
-from outlast.history.documents import JSON
-from outlast.run.request import RunRequest
-from outlast.systems.base import Cluster, HasPrimary, Switchable
-from outlast.systems.safety import adapted
+from outlast._internal.base.config.loader import load_drill_to_run
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, OutlastError, UnavailableError
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import Fault, with_defaults
+from outlast._internal.drill.faults.registry import fault, faults
+from outlast._internal.drill.faults.target_validation import check_injection
+from outlast._internal.drill.faults.targets import check_link_target, resolve
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.experiments.single_drill import requested_cluster
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.interfaces.base import Cluster, HasPrimary, Switchable
+from outlast._internal.lab.interfaces.safety import adapted
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,11 +17,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass
 from typing import Final
 
-from outlast._secrets import redacted_command
-from outlast.clock import wall_ms
-from outlast.errors import ConfigError
-from outlast.history.documents import JSON
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import wall_ms
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.secrets import redacted_command
+from outlast._internal.base.timeout_scaling import scaled
 
 RUNNING_MAX: Final = 8
 KEPT_MAX: Final = 50
@@ -92,7 +92,15 @@ class JobList:
             secrets.token_hex(4), what, lab, redacted_command(["outlast", *arguments]), wall_ms()
         )
         process = await asyncio.create_subprocess_exec(
-            *(sys.executable, "-P", "-m", "outlast.cli.main", arguments[0], "--json", *arguments[1:]),
+            *(
+                sys.executable,
+                "-P",
+                "-m",
+                "outlast._internal.frontends.cli.main",
+                arguments[0],
+                "--json",
+                *arguments[1:],
+            ),
             stdin=asyncio.subprocess.DEVNULL,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,

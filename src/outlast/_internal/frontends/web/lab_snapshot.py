@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from dataclasses import asdict, dataclass, field, replace
 from typing import Final
 
-from outlast.history.documents import JSON
-from outlast.history.live import Live
-from outlast.plugins.monitoring.exporter.sample import NodeSample
+from outlast._internal.base.documents import JSON
+from outlast._internal.monitoring.exporter.sample import NodeSample
+from outlast._internal.results.history.live import Live
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,20 +16,11 @@ from typing import Final
 
 import psycopg
 
-from outlast.clock import now_ns, seconds_between, wall_ms
-from outlast.clusters import lookup
-from outlast.errors import OutlastError
-from outlast.faults import journal
-from outlast.history.documents import JSON
-from outlast.history.live import Live, read_live
-from outlast.hosts.state import labs_folder
-from outlast.net.base import Rule
-from outlast.plugins.monitoring.exporter.sample import QUERY, NodeSample, sample_of
-from outlast.plugins.postgres.servers.restricted_functions import allowed_rows
-from outlast.plugins.postgres.servers.views import Connection, server_view, within
-from outlast.systems.base import Cluster, ClusterView, HasLeaderRecord, HasServers, NodeView, Role
-from outlast.systems.wait import stop_polling
-from outlast.web.lab_snapshot import (
+from outlast._internal.base.clock import now_ns, seconds_between, wall_ms
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.drill.faults import journal
+from outlast._internal.frontends.web.lab_snapshot import (
     LabSnapshot,
     LinkSnapshot,
     LogEntry,
@@ -38,7 +29,23 @@ from outlast.web.lab_snapshot import (
     figures,
     log_entries,
 )
-from outlast.web.recorded import recorded, run_document
+from outlast._internal.frontends.web.recorded import recorded, run_document
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.state import labs_folder
+from outlast._internal.lab.interfaces.base import (
+    Cluster,
+    ClusterView,
+    HasLeaderRecord,
+    HasServers,
+    NodeView,
+    Role,
+)
+from outlast._internal.lab.interfaces.wait import stop_polling
+from outlast._internal.lab.net.base import Rule
+from outlast._internal.monitoring.exporter.sample import QUERY, NodeSample, sample_of
+from outlast._internal.postgres.servers.restricted_functions import allowed_rows
+from outlast._internal.postgres.servers.views import Connection, server_view, within
+from outlast._internal.results.history.live import Live, read_live
 
 LOOK_S: Final = 0.33
 FIGURES_EVERY: Final = 3

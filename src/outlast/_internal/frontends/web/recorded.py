@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from dataclasses import asdict
 from typing import Final
 
-from outlast.history.documents import JSON
-from outlast.history.live import Live
-from outlast.history.live_samples import read_samples
-from outlast.hosts.state import run_folders
-from outlast.web.lab_snapshot import LogEntry, run_entries
+from outlast._internal.base.documents import JSON
+from outlast._internal.frontends.web.lab_snapshot import LogEntry, run_entries
+from outlast._internal.lab.hosts.state import run_folders
+from outlast._internal.results.history.live import Live
+from outlast._internal.results.history.live_samples import read_samples
 
 RUNS_MAX: Final = 60
 

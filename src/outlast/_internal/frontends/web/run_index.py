@@ -5,10 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.errors import HistoryError
-from outlast.history.documents import JSON
-from outlast.history.envelope import RUN_VERSION, read_envelope
-from outlast.hosts.state import run_folders
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.lab.hosts.state import run_folders
+from outlast._internal.results.history.envelope import RUN_VERSION, read_envelope
 
 SHOWN_MAX: Final = 60
 RUN_FILE: Final = "run.json"

@@ -15,9 +15,9 @@ from typing import Final
 
 import uvicorn
 
-from outlast.errors import ConfigError, UnavailableError
-from outlast.web.app import make_app
-from outlast.web.guard import Guard
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.frontends.web.app import make_app
+from outlast._internal.frontends.web.guard import Guard
 
 ADDRESS: Final = "127.0.0.1"
 TOKEN_CHARS_MIN: Final = 16

@@ -13,14 +13,14 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import cast
 
-from outlast.clusters.service_registry import absence_reason
-from outlast.config import ClusterSpec
-from outlast.hosts import runtimes
-from outlast.hosts.base import Ability, Lab, PublishedPort
-from outlast.net.base import Conditions
-from outlast.systems import credentials
-from outlast.systems.base import Cluster
-from outlast.systems.registry import system
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.lab.clusters.service_registry import absence_reason
+from outlast._internal.lab.hosts import runtimes
+from outlast._internal.lab.hosts.base import Ability, Lab, PublishedPort
+from outlast._internal.lab.interfaces import credentials
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.net.base import Conditions
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,15 +5,14 @@ from __future__ import annotations
 import shutil
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from outlast.clusters import service_checks
-from outlast.clusters.diagnosis import CheckState, Diagnosis, Examination, Problem, unseen
-from outlast.config.cluster import ClusterSpec
-from outlast.files import last_lines
-from outlast.hosts.residue import take_census
-from outlast.moved import moved_names
-from outlast.systems.base import (
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.files import last_lines
+from outlast._internal.lab.clusters import service_checks
+from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis, Examination, Problem, unseen
+from outlast._internal.lab.hosts.residue import take_census
+from outlast._internal.lab.interfaces.base import (
     Cluster,
     ClusterView,
     HasConsensus,
@@ -24,10 +23,10 @@ from outlast.systems.base import (
     Promotable,
     Role,
 )
-from outlast.systems.maintenance import STATE as MAINTENANCE
-from outlast.systems.registry import system
-from outlast.systems.safety import ExaminesItself
-from outlast.systems.service import SERVICES
+from outlast._internal.lab.interfaces.maintenance import STATE as MAINTENANCE
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.safety import ExaminesItself
+from outlast._internal.lab.interfaces.service import SERVICES
 
 DISK_BYTES_MIN: Final = 64 * 1024 * 1024
 
@@ -269,7 +268,3 @@ def _program(pid: int) -> str:
         return Path(f"/proc/{pid}/comm").read_text().strip()
     except OSError:
         return "a process"
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from outlast.systems.base import Cluster, ClusterView
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView
 
 
 class CheckState(StrEnum):

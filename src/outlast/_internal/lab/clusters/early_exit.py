@@ -11,16 +11,16 @@ from collections.abc import AsyncIterator, Iterable
 from pathlib import Path
 from typing import Final
 
-from outlast._polling import poll_interval_s
-from outlast._secrets import hide, secrets_in
-from outlast.config import ClusterSpec
-from outlast.config.importers.base import is_secret
-from outlast.config.serialise import to_document
-from outlast.errors import ClusterError, ConfigError, HostError, UnavailableError
-from outlast.files import last_lines
-from outlast.hosts.agent import exit_watch
-from outlast.hosts.agent.exit_watch import ExitWatch, WatchedProgram
-from outlast.systems import credentials
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.config.importers.base import is_secret
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.errors import ClusterError, ConfigError, HostError, UnavailableError
+from outlast._internal.base.files import last_lines
+from outlast._internal.base.polling import poll_interval_s
+from outlast._internal.base.secrets import hide, secrets_in
+from outlast._internal.lab.hosts.agent import exit_watch
+from outlast._internal.lab.hosts.agent.exit_watch import ExitWatch, WatchedProgram
+from outlast._internal.lab.interfaces import credentials
 
 POLL_S: Final = 0.25
 LINES_READ: Final = 400
@@ -39,7 +39,7 @@ _CONTROL: Final = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9
 
 @contextlib.asynccontextmanager
 async def failing_on_exit(lab_folder: Path, spec: ClusterSpec) -> AsyncIterator[None]:
-    """Abort the ``with`` block if a program started in it exits unexpectedly. See hosts/agent/exit_watch.py.
+    """Abort the ``with`` block if a program started in it exits unexpectedly. See lab/hosts/agent/exit_watch.py.
 
     Raises ClusterError with the program, its host, its exit status and the end of its log.
     """

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.serialise import to_document
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.serialise import to_document
 
 ROLES: Final = "nodes.role"
 PRIORITIES: Final = "nodes.priority"

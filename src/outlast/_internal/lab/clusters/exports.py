@@ -8,19 +8,18 @@ from __future__ import annotations
 import io
 import re
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
+from typing import Final, Protocol, runtime_checkable
 
 from ruamel.yaml import YAML
 from ruamel.yaml.scalarstring import SingleQuotedScalarString
 
-from outlast.clusters.export_coverage import Coverage, not_exported
-from outlast.config.cluster import ClusterSpec, ServiceSpec
-from outlast.errors import UnavailableError
-from outlast.history.wording import joined
-from outlast.moved import moved_names
-from outlast.routes.base import services_of
-from outlast.systems.registry import SYSTEMS, system
-from outlast.systems.service import SERVICES
+from outlast._internal.base.config.cluster import ClusterSpec, ServiceSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.wording import joined
+from outlast._internal.lab.clusters.export_coverage import Coverage, not_exported
+from outlast._internal.lab.interfaces.registry import SYSTEMS, system
+from outlast._internal.lab.interfaces.service import SERVICES
+from outlast._internal.lab.routes.base import services_of
 
 _NOT_TEXT_IN_YAML_1_1: Final = re.compile(
     r"on|off|yes|no|y|n|true|false|[-+]?\d[\d_]*(:\d\d?)+(\.\d*)?", re.I
@@ -135,7 +134,3 @@ def _quoted(value: object) -> object:
     if isinstance(value, str) and _NOT_TEXT_IN_YAML_1_1.fullmatch(value):
         return SingleQuotedScalarString(value)
     return value
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

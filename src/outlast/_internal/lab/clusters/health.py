@@ -12,12 +12,12 @@ from collections.abc import Collection
 from dataclasses import replace
 from typing import Final
 
-from outlast._polling import poll_interval_s
-from outlast.clock import now_ns, seconds_between
-from outlast.systems._kept_probes import keeping_probes
-from outlast.systems.base import Cluster, ClusterView
-from outlast.systems.probes import ConfirmsHealth, leadership_trouble
-from outlast.systems.wait import wait_for
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.polling import poll_interval_s
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView
+from outlast._internal.lab.interfaces.kept_probes import keeping_probes
+from outlast._internal.lab.interfaces.probes import ConfirmsHealth, leadership_trouble
+from outlast._internal.lab.interfaces.wait import wait_for
 
 LOOKS: Final = 2
 _RETRY_SHARE: Final = 0.1

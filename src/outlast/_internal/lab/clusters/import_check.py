@@ -6,12 +6,15 @@ import subprocess
 import sys
 from typing import Final
 
-from outlast.clusters.diagnosis import CheckState, Diagnosis
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
 
 LIBRARIES_CHECK: Final = "libraries"
 _TIMEOUT_S: Final = 30.0
-_DRILL_MODULES: Final = "outlast.cli.experiments.drills, outlast.run.drill, outlast.workloads.worker"
+_DRILL_MODULES: Final = (
+    "outlast._internal.frontends.cli.experiments.drills, outlast._internal.drill.run.drill, "
+    "outlast._internal.drill.workloads.worker"
+)
 
 
 def try_libraries() -> list[Diagnosis]:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import shlex
 
-from outlast import extras
-from outlast.clusters.diagnosis import CheckState, Diagnosis
-from outlast.former_name import FORMER_NAME, is_former_release_installed
-from outlast.hosts.state import cache_folder, default_folder, former_state_folder, state_folder
+from outlast._internal.base import extras
+from outlast._internal.base.former_name import FORMER_NAME, is_former_release_installed
+from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
+from outlast._internal.lab.hosts.state import cache_folder, default_folder, former_state_folder, state_folder
 
 
 def optional_parts() -> list[Diagnosis]:

@@ -1,7 +1,7 @@
 """Starts a cluster in a new lab, and removes it. ``lookup.py`` finds a running lab again.
 
 Outlast finds a lab by its directory, so the directory is created first and removed last. The lab can then be found and
-removed even if Outlast was killed. See ``hosts/state.py``.
+removed even if Outlast was killed. See ``lab/hosts/state.py``.
 """
 
 from __future__ import annotations
@@ -14,30 +14,30 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast import timeout_scaling
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters.early_exit import failing_on_exit
-from outlast.clusters.lookup import lab_folder, write_spec
-from outlast.clusters.removal import sweep, take_down
-from outlast.clusters.service_registry import find_service, published_ports, start_services
-from outlast.clusters.spec_refusal import ignored_section, refused_service_build, spec_refusal
-from outlast.clusters.zone_links import apply_links
-from outlast.config import ClusterSpec
-from outlast.errors import ClusterError, ConfigError, UnavailableError, UnsuitableError
-from outlast.extras import EXTRAS, MissingExtraError, missing
-from outlast.hosts import runtimes
-from outlast.hosts._program_folders import hidden_folders
-from outlast.hosts.base import Ability, Lab
-from outlast.hosts.certificates import Authority
-from outlast.hosts.ports import bind_port, port_holder
-from outlast.hosts.runtimes import LabPlan
-from outlast.hosts.state import labs_folder
-from outlast.systems import credentials
-from outlast.systems._startup import SkippedStep
-from outlast.systems.base import Cluster, Progress
-from outlast.systems.builds import build_folders
-from outlast.systems.registry import system
-from outlast.systems.service import SERVICES
+from outlast._internal.base import timeout_scaling
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError, UnsuitableError
+from outlast._internal.base.extras import EXTRAS, MissingExtraError, missing
+from outlast._internal.lab.clusters.early_exit import failing_on_exit
+from outlast._internal.lab.clusters.lookup import lab_folder, write_spec
+from outlast._internal.lab.clusters.removal import sweep, take_down
+from outlast._internal.lab.clusters.service_registry import find_service, published_ports, start_services
+from outlast._internal.lab.clusters.spec_refusal import ignored_section, refused_service_build, spec_refusal
+from outlast._internal.lab.clusters.zone_links import apply_links
+from outlast._internal.lab.hosts import runtimes
+from outlast._internal.lab.hosts.base import Ability, Lab
+from outlast._internal.lab.hosts.certificates import Authority
+from outlast._internal.lab.hosts.ports import bind_port, port_holder
+from outlast._internal.lab.hosts.program_folders import hidden_folders
+from outlast._internal.lab.hosts.runtimes import LabPlan
+from outlast._internal.lab.hosts.state import labs_folder
+from outlast._internal.lab.interfaces import credentials
+from outlast._internal.lab.interfaces.base import Cluster, Progress
+from outlast._internal.lab.interfaces.builds import build_folders
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.service import SERVICES
+from outlast._internal.lab.interfaces.startup import SkippedStep
 
 _STEM_CHARS_MAX: Final = 30
 

@@ -11,19 +11,18 @@ import re
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from outlast._private_files import write_private
-from outlast.errors import ConfigError, HostError, UnavailableError
-from outlast.files import atomic_path
-from outlast.hosts import runtimes
-from outlast.hosts.agent.lab import saved_lab
-from outlast.hosts.base import Lab
-from outlast.hosts.runtimes import OwnLab
-from outlast.hosts.state import labs_folder
-from outlast.moved import moved_names
+from outlast._internal.base.errors import ConfigError, HostError, UnavailableError
+from outlast._internal.base.files import atomic_path
+from outlast._internal.base.private_files import write_private
+from outlast._internal.lab.hosts import runtimes
+from outlast._internal.lab.hosts.agent.lab import saved_lab
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.hosts.runtimes import OwnLab
+from outlast._internal.lab.hosts.state import labs_folder
 
 if TYPE_CHECKING:
-    from outlast.config import ClusterSpec
-    from outlast.systems.base import Cluster
+    from outlast._internal.base.config import ClusterSpec
+    from outlast._internal.lab.interfaces.base import Cluster
 
 SPEC_NAME: Final = "cluster.json"
 LOOK: Final = "look"
@@ -146,8 +145,8 @@ def attach(name: str | None, act: str = "") -> Cluster:
         UnavailableError: The lab is no longer running or has not finished starting, or the action is not
             allowed.
     """
-    from outlast.config import read_stored_cluster
-    from outlast.systems.registry import system
+    from outlast._internal.base.config import read_stored_cluster
+    from outlast._internal.lab.interfaces.registry import system
 
     lab = open_lab(name, act)
     try:
@@ -160,7 +159,7 @@ def attach(name: str | None, act: str = "") -> Cluster:
 
 def reload(cluster: Cluster) -> Cluster:
     """Return the cluster reloaded from its stored spec, or the same object if that spec has not changed."""
-    from outlast.config import read_stored_cluster
+    from outlast._internal.base.config import read_stored_cluster
 
     path = cluster.lab.folder / SPEC_NAME
     if not path.exists():
@@ -181,7 +180,7 @@ def keep_spec(cluster: Cluster) -> None:
 
 def write_spec(folder: Path, spec: ClusterSpec) -> None:
     """Store a spec in the directory of its lab."""
-    from outlast.config import to_document
+    from outlast._internal.base.config import to_document
 
     with atomic_path(folder / SPEC_NAME) as new:
         write_private(new, json.dumps(to_document(spec)))
@@ -191,7 +190,3 @@ def is_restored(lab: Lab, name: str) -> bool:
     """Return whether a host holds a server that was restored from a backup."""
     host = lab.hosts.get(name)
     return host is not None and (host.folder / RESTORED_MARK).exists()
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -12,19 +12,18 @@ import subprocess
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
-from outlast.clusters import import_check, installation, lookup
-from outlast.clusters.diagnosis import CheckState, Diagnosis, MachineCheck, is_well
-from outlast.errors import OutlastError, UnavailableError
-from outlast.hosts import runtimes
-from outlast.hosts.runtimes import LabPlan
-from outlast.hosts.state import cache_folder, labs_folder, state_folder
-from outlast.moved import moved_names
-from outlast.net.base import KernelPart
-from outlast.systems.programs import PROGRAMS, package_hint, program
-from outlast.systems.registry import SYSTEMS
-from outlast.systems.system import System
+from outlast._internal.base.errors import OutlastError, UnavailableError
+from outlast._internal.lab.clusters import import_check, installation, lookup
+from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis, MachineCheck, is_well
+from outlast._internal.lab.hosts import runtimes
+from outlast._internal.lab.hosts.runtimes import LabPlan
+from outlast._internal.lab.hosts.state import cache_folder, labs_folder, state_folder
+from outlast._internal.lab.interfaces.programs import PROGRAMS, package_hint, program
+from outlast._internal.lab.interfaces.registry import SYSTEMS
+from outlast._internal.lab.interfaces.system import System
+from outlast._internal.lab.net.base import KernelPart
 
 DISK_BYTES_MIN: Final = 2 * 1024**3
 TRIAL_SUBNET: Final = "172.28.0.0/24"
@@ -242,7 +241,3 @@ CHECKS: Final[Sequence[MachineCheck]] = (
     installation.former_folders,
     _leftovers,
 )
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -2,7 +2,7 @@
 
 In a lab, probes reach the nodes through a path that network faults do not affect. An observation is therefore what a
 node reports about itself, whether or not other nodes can reach it. A cluster can supply its own probe (see
-``systems/probes.py``); otherwise its ``view`` is polled.
+``lab/interfaces/probes.py``); otherwise its ``view`` is polled.
 """
 
 from __future__ import annotations
@@ -11,24 +11,23 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
+from typing import Final, Protocol, runtime_checkable
 
-from outlast._polling import poll_interval_s
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import ClusterError, HarnessError, HostError, OutlastError
-from outlast.history.history import NodeObservation
-from outlast.moved import moved_names
-from outlast.systems._supervisor import report_progress, sleep_between_probes, supervised_task
-from outlast.systems.base import (
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError, HarnessError, HostError, OutlastError
+from outlast._internal.base.polling import poll_interval_s
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.lab.interfaces.base import (
     Cluster,
     HasConsensus,
     HasLeaderRecord,
 )
-from outlast.systems.http import keep_alive
-from outlast.systems.probes import Observable, observation_of
-from outlast.systems.wait import stop_polling
-from outlast.timeout_scaling import scaled
-from outlast.units import NS_PER_S
+from outlast._internal.lab.interfaces.http import keep_alive
+from outlast._internal.lab.interfaces.probes import Observable, observation_of
+from outlast._internal.lab.interfaces.supervisor import report_progress, sleep_between_probes, supervised_task
+from outlast._internal.lab.interfaces.wait import stop_polling
+from outlast._internal.results.history.history import NodeObservation
 
 SAMPLE_S: Final = 0.1
 CALM_SAMPLE_S: Final = 0.25
@@ -241,7 +240,3 @@ class Observer:
 async def _poll(watch: Callable[[], Awaitable[None]]) -> None:
     with keep_alive():
         await watch()
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

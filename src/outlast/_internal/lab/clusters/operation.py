@@ -1,6 +1,6 @@
 """An operator's actions on a running cluster: add, remove, reseed, maintain, pause and restart.
 
-Each system implements the actions, through the optional interfaces in ``systems/base.py``. This module has the
+Each system implements the actions, through the optional interfaces in ``lab/interfaces/base.py``. This module has the
 logic that all systems share: it chooses names and addresses, keeps the lab's stored spec up to date, and locks the
 lab, except for a restart.
 """
@@ -15,14 +15,14 @@ from typing import Final
 
 from pydantic import ValidationError
 
-from outlast.clusters._restart import restart_member
-from outlast.clusters.lookup import keep_spec
-from outlast.clusters.service_registry import process_names, refresh_services
-from outlast.clusters.zone_links import apply_links
-from outlast.config.cluster import ClusterSpec, NodeSpec, Role, with_node
-from outlast.errors import ClusterError, ConfigError, UnavailableError
-from outlast.hosts.ports import bind_port
-from outlast.systems.base import (
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, Role, with_node
+from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
+from outlast._internal.lab.clusters.lookup import keep_spec
+from outlast._internal.lab.clusters.restart import restart_member
+from outlast._internal.lab.clusters.service_registry import process_names, refresh_services
+from outlast._internal.lab.clusters.zone_links import apply_links
+from outlast._internal.lab.hosts.ports import bind_port
+from outlast._internal.lab.interfaces.base import (
     Cluster,
     Maintainable,
     NodeView,
@@ -32,7 +32,7 @@ from outlast.systems.base import (
     Resizable,
     Restartable,
 )
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.lab.interfaces.wait import wait_until_ready
 
 WHOLE_TIMEOUT_S: Final = 120.0
 ANOTHER_PORT: Final = "choose another port with --port, or omit --port to use any free port"

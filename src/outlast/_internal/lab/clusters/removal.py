@@ -11,14 +11,14 @@ import fcntl
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.clusters.lookup import lab_folder, labs
-from outlast.errors import ConfigError, HostError
-from outlast.hosts import runtimes
-from outlast.hosts.docker.endpoint import selection_kept
-from outlast.hosts.residue import find_residue, take_census
-from outlast.hosts.state import SCRATCH_PROJECT, STARTED_PROJECT, labs_folder, state_folder
-from outlast.timeout_scaling import scaled_deadline_ns
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.base.timeout_scaling import scaled_deadline_ns
+from outlast._internal.lab.clusters.lookup import lab_folder, labs
+from outlast._internal.lab.hosts import runtimes
+from outlast._internal.lab.hosts.docker.endpoint import selection_kept
+from outlast._internal.lab.hosts.residue import find_residue, take_census
+from outlast._internal.lab.hosts.state import SCRATCH_PROJECT, STARTED_PROJECT, labs_folder, state_folder
 
 GONE_TIMEOUT_S: Final = 5.0
 
@@ -58,12 +58,12 @@ async def take_down(name: str) -> Removal:
     ]
     left: list[str] = []
     if (folder / STARTED_PROJECT).exists():
-        from outlast.hosts.docker.compose import undo_start
+        from outlast._internal.lab.hosts.docker.compose import undo_start
 
         of_project, left = await undo_start(folder)
         removed = [*of_project, f"directory {folder}"]
     if (folder / SCRATCH_PROJECT).exists():
-        from outlast.hosts.docker._scratch import remove
+        from outlast._internal.lab.hosts.docker.scratch import remove
 
         removed = [*await remove(folder), f"directory {folder}"]
     await lab.destroy()

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import signal
 
-from outlast.clusters.service_registry import (
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.clusters.service_registry import (
     HEALTHY_TIMEOUT_S,
     STOP_TIMEOUT_S,
     process_ids,
@@ -12,10 +13,9 @@ from outlast.clusters.service_registry import (
     start_member,
     with_services,
 )
-from outlast.errors import ClusterError
-from outlast.systems._sealed_hosts import SHUTDOWN_S, HasSealedHosts
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.sealed_hosts import SHUTDOWN_S, HasSealedHosts
+from outlast._internal.lab.interfaces.wait import wait_for
 
 
 async def start_on_request(cluster: Cluster, name: str) -> None:

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-from outlast.clusters import service_registry
-from outlast.clusters.diagnosis import CheckState, Problem
-from outlast.files import last_lines
-from outlast.moved import moved_names
-from outlast.systems.base import Cluster, ClusterView, Role
+from outlast._internal.base.files import last_lines
+from outlast._internal.lab.clusters import service_registry
+from outlast._internal.lab.clusters.diagnosis import CheckState, Problem
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView, Role
 
 
 async def beside(cluster: Cluster, view: ClusterView) -> list[Problem]:
@@ -32,7 +29,3 @@ async def beside(cluster: Cluster, view: ClusterView) -> list[Problem]:
             )
         )
     return wrong
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -10,16 +10,23 @@ import contextlib
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from outlast.config.cluster import ClusterSpec, ServiceSpec
-from outlast.errors import OutlastError, UnavailableError
-from outlast.hosts.base import Lab
-from outlast.moved import moved_names
-from outlast.systems._startup import SkippedStep
-from outlast.systems.base import Cluster, ClusterView, HasLogs, Killable, NodeView, Progress, Role
-from outlast.systems.registry import system
-from outlast.systems.service import SERVICES, Refreshable, Service
+from outlast._internal.base.config.cluster import ClusterSpec, ServiceSpec
+from outlast._internal.base.errors import OutlastError, UnavailableError
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces.base import (
+    Cluster,
+    ClusterView,
+    HasLogs,
+    Killable,
+    NodeView,
+    Progress,
+    Role,
+)
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.service import SERVICES, Refreshable, Service
+from outlast._internal.lab.interfaces.startup import SkippedStep
 
 PORTS_TRIED: Final = 100
 STOP_TIMEOUT_S: Final = 20.0
@@ -233,7 +240,3 @@ def watcher_addresses(cluster: Cluster) -> list[str]:
                 SERVICES[service.kind].page_line(cluster, service, f"http://127.0.0.1:{port.port}{path}")
             )
     return lines
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -10,11 +10,11 @@ from typing import cast
 
 from pydantic.fields import FieldInfo
 
-from outlast.config import ClusterSpec
-from outlast.config.sections import SECTIONS
-from outlast.routes.registry import refused as refused_routes
-from outlast.systems.registry import system
-from outlast.systems.service import SERVICES
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.config.sections import SECTIONS
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.service import SERVICES
+from outlast._internal.lab.routes.registry import refused as refused_routes
 
 
 def spec_refusal(spec: ClusterSpec) -> str | None:

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
-from outlast.clusters.service_registry import process_ids, process_names, service_of, start_member
-from outlast.systems import maintenance, operator_log
-from outlast.systems._sealed_hosts import HasSealedHosts
-from outlast.systems.base import Cluster, OperatedByHand
-from outlast.systems.registry import system
+from outlast._internal.lab.clusters.service_registry import (
+    process_ids,
+    process_names,
+    service_of,
+    start_member,
+)
+from outlast._internal.lab.interfaces import maintenance, operator_log
+from outlast._internal.lab.interfaces.base import Cluster, OperatedByHand
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts
 
 
 async def start_stopped(cluster: Cluster, member: str) -> None:

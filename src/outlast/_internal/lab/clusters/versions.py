@@ -5,16 +5,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.former_name import own_versions
-from outlast.moved import moved_names
-from outlast.report.postgresql_version import RAN
-from outlast.systems.base import Cluster
-from outlast.systems.builds import builds_in_use, describe_build, program_of
-from outlast.systems.registry import system
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.former_name import own_versions
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.builds import builds_in_use, describe_build, program_of
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.report.postgresql_version import RAN
 
 
 async def versions(cluster: Cluster) -> dict[str, str]:
@@ -34,7 +32,3 @@ async def versions(cluster: Cluster) -> dict[str, str]:
 def postgres_version(spec: ClusterSpec) -> str | None:
     """Return the PostgreSQL version of a lab without querying a server, or None if it is not known."""
     return system(spec.system).installed_versions(spec).get(RAN)
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -5,11 +5,11 @@ The resulting network rules last as long as the lab.
 
 from __future__ import annotations
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.zones import LinkSpec, link_ends
-from outlast.errors import UnavailableError
-from outlast.net.base import Conditions, Link, Rule
-from outlast.systems.base import Cluster
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.zones import LinkSpec, link_ends
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.net.base import Conditions, Link, Rule
 
 
 def zone_hosts(cluster: Cluster, zone: str) -> tuple[str, ...]:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from outlast.hosts import disks, throttle
-from outlast.hosts.agent import clocks, memory
-from outlast.hosts.base import Ability
+from outlast._internal.lab.hosts import disks, throttle
+from outlast._internal.lab.hosts.agent import clocks, memory
+from outlast._internal.lab.hosts.base import Ability
 
 
 def lacks(ability: Ability) -> str | None:

@@ -14,7 +14,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Protocol
 
-from outlast.net.base import Net
+from outlast._internal.lab.net.base import Net
 
 
 @dataclass(frozen=True, slots=True)
@@ -186,7 +186,7 @@ class Memory(Protocol):
 
 
 class Clock(Protocol):
-    """A host's own wall clock. Not all programs follow it: see ``hosts/agent/clocks.py``."""
+    """A host's own wall clock. Not all programs follow it: see ``lab/hosts/agent/clocks.py``."""
 
     @property
     def offset_s(self) -> float:

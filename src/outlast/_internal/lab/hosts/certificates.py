@@ -17,10 +17,10 @@ from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from outlast._private_files import write_private
+from outlast._internal.base.private_files import write_private
 
 if TYPE_CHECKING:
-    from outlast.hosts.base import Host
+    from outlast._internal.lab.hosts.base import Host
 
 TRUSTED: Final = "tls/ca.crt"
 HOST_PEM: Final = "tls/host.pem"

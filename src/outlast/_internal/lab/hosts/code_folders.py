@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 import outlast
-from outlast.registry import installed_plugins
+from outlast._internal.base.registry import installed_plugins
 
 
 def code_folders() -> list[Path]:

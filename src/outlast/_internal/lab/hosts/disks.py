@@ -22,12 +22,12 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.files import atomic_path
-from outlast.hosts import throttle
-from outlast.hosts.base import DiskPace
-from outlast.hosts.mounts import mount_points_below, mounts
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.files import atomic_path
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts import throttle
+from outlast._internal.lab.hosts.base import DiskPace
+from outlast._internal.lab.hosts.mounts import mount_points_below, mounts
 
 FOLDER: Final = throttle.FOLDER
 SIZE_BYTES: Final = 2 * 1024**3
@@ -52,7 +52,7 @@ def unavailable() -> str | None:
 
 
 class LoopDisk:
-    """A disk on a loop device. Implements ``outlast.hosts.base.Disk``.
+    """A disk on a loop device. Implements ``lab.hosts.base.Disk``.
 
     Args:
         place: The mount point. The default is the host's directory.

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import UnavailableError
+from outlast._internal.base.errors import UnavailableError
 
 GATE: Final = "lab-gate"
 """The name of a lab's port forwarder process, which listens on its published ports (see netns/launch.py)."""

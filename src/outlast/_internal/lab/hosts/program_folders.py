@@ -6,7 +6,7 @@ import os
 from contextvars import ContextVar
 from pathlib import Path
 
-from outlast.hosts.agent.syscalls import PRIVATE_PLACES
+from outlast._internal.lab.hosts.agent.syscalls import PRIVATE_PLACES
 
 PROGRAM_PATHS: ContextVar[tuple[str, ...]] = ContextVar("program_paths", default=())
 """Paths that the user's program may need inside new labs. Entries that are not existing paths are ignored."""

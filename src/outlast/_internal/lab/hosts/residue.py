@@ -14,10 +14,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast.hosts import throttle
-from outlast.hosts.agent import memory
-from outlast.hosts.mounts import mount_points_below
-from outlast.hosts.netns.lab_files import init_pid, process_start_ticks
+from outlast._internal.lab.hosts import throttle
+from outlast._internal.lab.hosts.agent import memory
+from outlast._internal.lab.hosts.mounts import mount_points_below
+from outlast._internal.lab.hosts.netns.lab_files import init_pid, process_start_ticks
 
 _KINDS: Final = ("pid", "net", "mnt", "ipc", "uts", "user")
 

@@ -10,15 +10,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from outlast.errors import HostError, UnavailableError
-from outlast.hosts.agent.host import AgentHost
-from outlast.hosts.agent.lab import saved_lab
-from outlast.hosts.base import Ability, Host, Lab
-from outlast.moved import moved_names
-from outlast.registry import Registry
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.registry import Registry
+from outlast._internal.lab.hosts.agent.host import AgentHost
+from outlast._internal.lab.hosts.agent.lab import saved_lab
+from outlast._internal.lab.hosts.base import Ability, Host, Lab
 
 if TYPE_CHECKING:
-    from outlast.systems.system import System
+    from outlast._internal.lab.interfaces.system import System
 
 NETNS: Final = "netns"
 DOCKER: Final = "docker"
@@ -177,7 +176,7 @@ def host_here(folder: Path, address: str) -> Host:
 
 def no_containers() -> str | None:
     """Return the reason why the Docker runtime cannot be used here, or None if it can."""
-    from outlast.hosts.docker.daemon import require_daemon
+    from outlast._internal.lab.hosts.docker.daemon import require_daemon
 
     try:
         require_daemon()
@@ -188,7 +187,7 @@ def no_containers() -> str | None:
 
 def image_files(image: str) -> tuple[Path, ...]:
     """Return the paths of a container image's programs and PostgreSQL libraries. Raises UnavailableError."""
-    from outlast.hosts.docker import contents, daemon
+    from outlast._internal.lab.hosts.docker import contents, daemon
 
     daemon.require_local()
     return contents.files(image)
@@ -196,10 +195,6 @@ def image_files(image: str) -> tuple[Path, ...]:
 
 def image_output(image: str, *argv: str) -> str:
     """Run a command in a container image and return its output, which is cached. Raises UnavailableError."""
-    from outlast.hosts.docker import contents
+    from outlast._internal.lab.hosts.docker import contents
 
     return contents.output(image, *argv)
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -16,9 +16,9 @@ import secrets
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import timestamp
-from outlast.errors import UnavailableError
-from outlast.former_name import FORMER_NAME, VARIABLES, variable
+from outlast._internal.base.clock import timestamp
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.former_name import FORMER_NAME, VARIABLES, variable
 
 RUNS: Final = "OUTLAST_RUNS"
 """The environment variable that overrides the runs directory. A campaign sets it to keep its runs together."""

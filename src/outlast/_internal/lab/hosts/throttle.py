@@ -25,10 +25,10 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.files import write_atomic
-from outlast.hosts.agent import cgroups
-from outlast.hosts.base import DiskPace
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.lab.hosts.agent import cgroups
+from outlast._internal.lab.hosts.base import DiskPace
 
 CONTROLLER: Final = "blkio"
 FOLDER: Final = "disks"

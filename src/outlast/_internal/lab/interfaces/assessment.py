@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.drill import DrillSpec
-from outlast.history.assessment import FindingKind, UntestedItem
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.drill import DrillSpec
+from outlast._internal.results.history.assessment import FindingKind, UntestedItem
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -15,14 +15,14 @@ from enum import StrEnum
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Protocol, runtime_checkable
 
-from outlast.hosts.base import Lab
+from outlast._internal.lab.hosts.base import Lab
 
 if TYPE_CHECKING:  # these are slow to import, and only the annotations need them
     from psycopg import AsyncConnection
 
-    from outlast.config.cluster import ClusterSpec, NodeSpec
-    from outlast.history.history import NodeContent
-    from outlast.systems.credentials import Credentials
+    from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+    from outlast._internal.lab.interfaces.credentials import Credentials
+    from outlast._internal.results.history.history import NodeContent
 
 
 class Role(StrEnum):

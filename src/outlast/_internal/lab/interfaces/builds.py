@@ -7,15 +7,13 @@ import os
 import re
 import subprocess
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.hosts.agent.syscalls import PRIVATE_PLACES
-from outlast.moved import moved_names
-from outlast.systems.programs import ANSWER_TIMEOUT_S, program, self_description
-from outlast.systems.registry import system
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.agent.syscalls import PRIVATE_PLACES
+from outlast._internal.lab.interfaces.programs import ANSWER_TIMEOUT_S, program, self_description
+from outlast._internal.lab.interfaces.registry import system
 
 
 def own_program(spec: ClusterSpec, name: str) -> Path | None:
@@ -99,7 +97,3 @@ def describe_build(path: Path) -> str:
     except (OSError, subprocess.SubprocessError):
         return str(path)
     return f"{path}, in a checkout of {done.stdout.strip()}"
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

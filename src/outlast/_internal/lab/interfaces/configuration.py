@@ -6,8 +6,8 @@ import contextlib
 import json
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.hosts.base import Host, Program
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.hosts.base import Host, Program
 
 _COMMAND: Final = ".command.json"
 

@@ -8,15 +8,14 @@ start it, and transfer leadership.
 from __future__ import annotations
 
 from abc import abstractmethod
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import Protocol, runtime_checkable
 
-from outlast.config.cluster import NodeSpec
-from outlast.errors import ClusterError, StalledError
-from outlast.history.history import NodeContent
-from outlast.moved import moved_names
-from outlast.systems.base import Cluster
-from outlast.systems.members import MOVE_TIMEOUT_S, MemberCluster, newest_leader
-from outlast.systems.wait import wait_for
+from outlast._internal.base.config.cluster import NodeSpec
+from outlast._internal.base.errors import ClusterError, StalledError
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.members import MOVE_TIMEOUT_S, MemberCluster, newest_leader
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.results.history.history import NodeContent
 
 
 class ConsensusCluster(MemberCluster):
@@ -123,10 +122,6 @@ class ConsensusCluster(MemberCluster):
         await wait_for(unmet, MOVE_TIMEOUT_S, f"{target} to become the leader")
         assert leader is not None
         return leader
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)
 
 
 @runtime_checkable

@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from outlast._private_files import write_private
-from outlast.errors import HostError
-from outlast.hosts.agent import programs
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.private_files import write_private
+from outlast._internal.lab.hosts.agent import programs
 
 FILE: Final = "credentials.json"
 PASSFILE: Final = programs.PASSFILE

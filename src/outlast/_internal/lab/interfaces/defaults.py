@@ -10,8 +10,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from outlast._secrets import HIDDEN, redacted_value
-from outlast.history.differences import SettingDifference
+from outlast._internal.base.secrets import HIDDEN, redacted_value
+from outlast._internal.results.history.differences import SettingDifference
 
 _SECTION_LINE: Final = re.compile(r"^(\S+) = '?(.*?)'?$", re.MULTILINE)
 _SWITCHES: Final = {

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Protocol, runtime_checkable
 
-from outlast.history._features import FeatureState
+from outlast._internal.results.history.features import FeatureState
 
 
 @runtime_checkable

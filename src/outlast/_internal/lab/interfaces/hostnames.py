@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.errors import HostError
-from outlast.hosts.agent import resolver
-from outlast.hosts.base import Host, Program
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.hosts.agent import resolver
+from outlast._internal.lab.hosts.base import Host, Program
 
 DNS: Final = "dns"
 """The kind of the service that resolves the members' host names."""

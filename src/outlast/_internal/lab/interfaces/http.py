@@ -20,8 +20,8 @@ from dataclasses import dataclass
 from typing import Final, Protocol
 from urllib.parse import urlsplit
 
-from outlast.hosts import certificates
-from outlast.hosts.base import Lab
+from outlast._internal.lab.hosts import certificates
+from outlast._internal.lab.hosts.base import Lab
 
 HEAD_BYTES_MAX: Final = 64 << 10
 BODY_BYTES_MAX: Final = 256 << 20

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.hosts.base import Host
+from outlast._internal.lab.hosts.base import Host
 
 MARK: Final = "maintenance"
 STATE: Final = "maintenance"

@@ -15,15 +15,22 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import ClassVar, Final, TypeVar
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.errors import ClusterError
-from outlast.hosts.base import Lab
-from outlast.systems import credentials
-from outlast.systems.base import ClusterView, NodeView, OutageModel, Progress, Role, RouteView
-from outlast.systems.credentials import Credentials
-from outlast.systems.probes import ObservationSink, observation_of
-from outlast.systems.system import System, publish
-from outlast.systems.wait import wait_for, wait_for_with_logs
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces import credentials
+from outlast._internal.lab.interfaces.base import (
+    ClusterView,
+    NodeView,
+    OutageModel,
+    Progress,
+    Role,
+    RouteView,
+)
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.probes import ObservationSink, observation_of
+from outlast._internal.lab.interfaces.system import System, publish
+from outlast._internal.lab.interfaces.wait import wait_for, wait_for_with_logs
 
 LOOK_TIMEOUT_S: Final = 1.0
 """How long ``ask`` should wait for an answer."""

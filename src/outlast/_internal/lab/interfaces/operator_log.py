@@ -19,12 +19,12 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Literal
 
-from outlast.clock import now_ns
-from outlast.files import exclusive_lock, write_atomic
-from outlast.history.operator_actions import OperatorAction
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.files import exclusive_lock, write_atomic
+from outlast._internal.results.history.operator_actions import OperatorAction
 
 if TYPE_CHECKING:
-    from outlast.config.operator import OperatorActionName
+    from outlast._internal.base.config.operator import OperatorActionName
 
 ACTIONS_FILE: Final = "operator-actions.jsonl"
 RESTRICTIONS_FILE: Final = "operator-restrictions.json"

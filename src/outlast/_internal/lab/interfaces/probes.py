@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Protocol, runtime_checkable
 
-from outlast.clock import now_ns
-from outlast.history.history import NodeObservation
-from outlast.systems.base import ClusterView, NodeView, Role
+from outlast._internal.base.clock import now_ns
+from outlast._internal.lab.interfaces.base import ClusterView, NodeView, Role
+from outlast._internal.results.history.history import NodeObservation
 
 
 class ObservationSink(Protocol):

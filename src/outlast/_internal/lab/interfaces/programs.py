@@ -8,14 +8,13 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.extras import checkout
-from outlast.hosts.runtimes import image_files, image_output
-from outlast.moved import moved_names
-from outlast.registry import MachineProgram, Registry
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.extras import checkout
+from outlast._internal.base.registry import MachineProgram, Registry
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.runtimes import image_files, image_output
 
 ANSWER_TIMEOUT_S: Final = 10.0
 _PLACES: Final = ("/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/local/bin", "/usr/bin", "/bin")
@@ -85,7 +84,3 @@ def printed_by(*argv: str) -> str:
     except (OSError, subprocess.TimeoutExpired):
         return ""
     return done.stdout + done.stderr
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

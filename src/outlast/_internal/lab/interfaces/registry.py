@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from outlast.config.traits import traits_of
-from outlast.errors import UnavailableError
-from outlast.hosts.runtimes import adopter
-from outlast.registry import Registry
-from outlast.systems.base import HasServers
-from outlast.systems.system import System
+from outlast._internal.base.config.traits import traits_of
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.registry import Registry
+from outlast._internal.lab.hosts.runtimes import adopter
+from outlast._internal.lab.interfaces.base import HasServers
+from outlast._internal.lab.interfaces.system import System
 
 if TYPE_CHECKING:
-    from outlast.config import ClusterSpec
+    from outlast._internal.base.config import ClusterSpec
 
 
 class _Systems(Registry[System[Any]]):

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final, Protocol, runtime_checkable
 
-from outlast.errors import AbortedError
-from outlast.history.history import Said
+from outlast._internal.base.errors import AbortedError
+from outlast._internal.results.history.history import Said
 
 SESSION_RATE_PER_S: Final = 5.0
 """The default cap on the operations per second of a pinned session: a client that stays connected to one node."""

@@ -13,12 +13,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
 if TYPE_CHECKING:
-    from outlast.clusters.diagnosis import Diagnosis
-    from outlast.config import DrillSpec, WorkloadSpec
-    from outlast.faults.base import Fault
-    from outlast.hosts.base import Host
-    from outlast.systems.base import Cluster
-    from outlast.workloads.config import WorkerConfig
+    from outlast._internal.base.config import DrillSpec, WorkloadSpec
+    from outlast._internal.drill.faults.base import Fault
+    from outlast._internal.drill.workloads.config import WorkerConfig
+    from outlast._internal.lab.clusters.diagnosis import Diagnosis
+    from outlast._internal.lab.hosts.base import Host
+    from outlast._internal.lab.interfaces.base import Cluster
 
 
 @runtime_checkable

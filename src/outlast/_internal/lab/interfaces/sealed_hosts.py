@@ -10,7 +10,7 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Final, Protocol, runtime_checkable
 
-from outlast.hosts.base import Lab
+from outlast._internal.lab.hosts.base import Lab
 
 ENTRY_PORT: Final = "entry point/"
 """The name prefix of the ports on this machine that forward to the address to which clients first connect."""

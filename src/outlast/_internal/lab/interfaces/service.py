@@ -7,13 +7,13 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final, Protocol, runtime_checkable
 
-from outlast.clusters.diagnosis import Examination
-from outlast.config.cluster import ClusterSpec, ServiceSpec
-from outlast.history.documents import JSON
-from outlast.registry import Registry
-from outlast.systems.base import Cluster, Role
-from outlast.systems.defaults import RenderedSettings
-from outlast.unavailable import MayBeUnavailable
+from outlast._internal.base.config.cluster import ClusterSpec, ServiceSpec
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.registry import Registry
+from outlast._internal.base.unavailable import MayBeUnavailable
+from outlast._internal.lab.clusters.diagnosis import Examination
+from outlast._internal.lab.interfaces.base import Cluster, Role
+from outlast._internal.lab.interfaces.defaults import RenderedSettings
 
 
 class Service(MayBeUnavailable[ClusterSpec], ABC):

@@ -8,9 +8,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Protocol
 
-from outlast.config.drill import DrillSpec, TimelineEntry
-from outlast.errors import OutlastError
-from outlast.history.assessment import TimelineEvent
+from outlast._internal.base.config.drill import DrillSpec, TimelineEntry
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.results.history.assessment import TimelineEvent
 
 
 class SimulationError(OutlastError):

@@ -5,7 +5,7 @@ A run has three kinds of part:
 - A task in this process, such as an observer, is started with ``supervised_task``. One that may have started
   before the run, such as the simulated operator, is started with ``lab_task``.
 - A worker process is watched with ``watch_process``.
-- A loop inside a worker process, such as the connection probe, has a heartbeat (``history/_heartbeat.py``).
+- A loop inside a worker process, such as the connection probe, has a heartbeat (``results/history/heartbeat.py``).
 
 Stalls are counted in the supervisor's own ticks. A pause of the entire machine is therefore left to the overload
 monitor, and does not end the run.
@@ -24,12 +24,12 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
-from outlast._secrets import hide
-from outlast.clock import now_ns
-from outlast.errors import AbortedError, HostError, OutlastError
-from outlast.files import last_lines
-from outlast.history._heartbeat import CRASHED, FINISHED, read_heartbeats, stopping_workers
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import AbortedError, HostError, OutlastError
+from outlast._internal.base.files import last_lines
+from outlast._internal.base.secrets import hide
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.results.history.heartbeat import CRASHED, FINISHED, read_heartbeats, stopping_workers
 
 TICK_S: Final = 0.25
 STALL_S_MIN: Final = 1.0

@@ -14,20 +14,20 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Generic, Protocol, TypeVar
 
-from outlast.clusters.diagnosis import Diagnosis, Examination, MachineCheck
-from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
-from outlast.errors import ClusterError, ConfigError, UnavailableError, UnsuitableError
-from outlast.history._review import ReviewItem
-from outlast.history.assessment import UntestedItem
-from outlast.history.documents import JSON
-from outlast.hosts.base import Lab
-from outlast.systems.assessment import FailureMode, ObservedSymptom, Remedy
-from outlast.systems.base import Cluster, Progress
-from outlast.systems.defaults import RenderedSettings
-from outlast.systems.simulation import Simulator
-from outlast.systems.tuning import Knob
-from outlast.systems.weaknesses import Weakness
-from outlast.unavailable import MayBeUnavailable
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError, UnsuitableError
+from outlast._internal.base.unavailable import MayBeUnavailable
+from outlast._internal.lab.clusters.diagnosis import Diagnosis, Examination, MachineCheck
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces.assessment import FailureMode, ObservedSymptom, Remedy
+from outlast._internal.lab.interfaces.base import Cluster, Progress
+from outlast._internal.lab.interfaces.defaults import RenderedSettings
+from outlast._internal.lab.interfaces.simulation import Simulator
+from outlast._internal.lab.interfaces.tuning import Knob
+from outlast._internal.lab.interfaces.weaknesses import Weakness
+from outlast._internal.results.history.assessment import UntestedItem
+from outlast._internal.results.history.review import ReviewItem
 
 ClusterT = TypeVar("ClusterT", bound=Cluster)
 

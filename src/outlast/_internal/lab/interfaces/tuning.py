@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from outlast.config.cluster import ClusterSpec
-from outlast.systems.base import OutageModel
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.interfaces.base import OutageModel
 
 Timing = tuple[str, ...]
 """A set of timeout settings, each as a ``key=value`` string."""

@@ -7,11 +7,11 @@ import contextlib
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from typing import Any
 
-from outlast.clock import deadline_ns, now_ns, seconds_between
-from outlast.errors import ClusterError, StalledError
-from outlast.files import last_lines
-from outlast.systems.base import Cluster, HasLogs
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import deadline_ns, now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError, StalledError
+from outlast._internal.base.files import last_lines
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces.base import Cluster, HasLogs
 
 POLL_S = 0.05
 POLL_SHARE = 0.01

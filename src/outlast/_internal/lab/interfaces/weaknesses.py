@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from outlast.config.cluster import ClusterSpec
+from outlast._internal.base.config.cluster import ClusterSpec
 
 
 @dataclass(frozen=True, slots=True)

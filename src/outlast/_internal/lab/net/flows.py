@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.net.base import Packets
+from outlast._internal.lab.net.base import Packets
 
 PROTOCOL_NUMBERS: Final = {"tcp": 6, "udp": 17, "esp": 50}
 

@@ -13,7 +13,15 @@ import struct
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from outlast.net.netlink import NLM_F_APPEND, NLM_F_CREATE, NetlinkMessage, attribute, nested, number, text
+from outlast._internal.lab.net.netlink import (
+    NLM_F_APPEND,
+    NLM_F_CREATE,
+    NetlinkMessage,
+    attribute,
+    nested,
+    number,
+    text,
+)
 
 FAMILY_INET: Final = 1
 FAMILY_IPV4: Final = 2

@@ -23,8 +23,15 @@ from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
-from outlast.net.base import Conditions
-from outlast.net.netlink import HEADER, NLM_F_REQUEST, Netlink, NetlinkMessage, attribute, number
+from outlast._internal.lab.net.base import Conditions
+from outlast._internal.lab.net.netlink import (
+    HEADER,
+    NLM_F_REQUEST,
+    Netlink,
+    NetlinkMessage,
+    attribute,
+    number,
+)
 
 _SUBSYSTEM: Final = 3
 _PACKET, _VERDICT, _CONFIG, _VERDICT_BATCH = 0, 1, 2, 3

@@ -14,7 +14,7 @@ import socket
 import struct
 from typing import Final
 
-from outlast.net.netlink import (
+from outlast._internal.lab.net.netlink import (
     NETLINK_ROUTE,
     NLM_F_ACK,
     NLM_F_CREATE,

@@ -33,10 +33,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from outlast.net import nft
-from outlast.net._flows import PROTOCOL_NUMBERS, Flow
-from outlast.net.base import Conditions, Packets, Rule
-from outlast.net.netlink import NetlinkMessage
+from outlast._internal.lab.net import nft
+from outlast._internal.lab.net.base import Conditions, Packets, Rule
+from outlast._internal.lab.net.flows import PROTOCOL_NUMBERS, Flow
+from outlast._internal.lab.net.netlink import NetlinkMessage
 
 TABLE: Final = "outlast"
 HTB_MAJOR: Final = 1

@@ -9,7 +9,7 @@ import struct
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.net.netlink import HEADER, NLM_F_ACK, NLM_F_REQUEST, NLMSG_ERROR, Netlink
+from outlast._internal.lab.net.netlink import HEADER, NLM_F_ACK, NLM_F_REQUEST, NLMSG_ERROR, Netlink
 
 _NETLINK_SOCK_DIAG: Final = 4
 _SOCK_DIAG_BY_FAMILY: Final = 20

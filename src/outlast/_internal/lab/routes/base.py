@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import Protocol, runtime_checkable
 
-from outlast.config.cluster import ClusterSpec, ServiceSpec
-from outlast.hosts.base import PublishedPort
-from outlast.moved import moved_names
-from outlast.systems.base import OutageModel, RouteView
+from outlast._internal.base.config.cluster import ClusterSpec, ServiceSpec
+from outlast._internal.lab.hosts.base import PublishedPort
+from outlast._internal.lab.interfaces.base import OutageModel, RouteView
 
 
 class Route(Protocol):
@@ -46,7 +45,3 @@ class DelaysClients(Protocol):
 def services_of(spec: ClusterSpec, kind: str) -> tuple[ServiceSpec, ...]:
     """Return the services of the given kind in a spec."""
     return tuple(service for service in spec.services if service.kind == kind)
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, ServiceSpec
-from outlast.hosts.base import Program
-from outlast.systems.base import Cluster, Role
-from outlast.systems.hostnames import DNS
-from outlast.systems.service import Service
-from outlast.systems.wait import wait_for
+from outlast._internal.base.config.cluster import ClusterSpec, ServiceSpec
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.interfaces.base import Cluster, Role
+from outlast._internal.lab.interfaces.hostnames import DNS
+from outlast._internal.lab.interfaces.service import Service
+from outlast._internal.lab.interfaces.wait import wait_for
 
 START_TIMEOUT_S: Final = 20.0
 LOOK_TIMEOUT_S: Final = 2.0
@@ -20,7 +20,7 @@ _LISTENING: Final = ":0035 "
 
 
 class DnsService(Service):
-    """The name server as an ``outlast.systems.service.Service``. It serves only UDP, so no port is published."""
+    """The name server as an ``lab.interfaces.service.Service``. It serves only UDP, so no port is published."""
 
     kind = DNS
     role = Role.DNS
@@ -42,7 +42,7 @@ class DnsService(Service):
         if any(process.name == DNS and process.state != "Z" for process in await host.processes()):
             return
         names = [f"{member.name}={member.address}" for member in cluster.spec.members()]
-        argv = ["outlast.routes.name_server:main", service.address, *names]
+        argv = ["outlast._internal.lab.routes.name_server:main", service.address, *names]
         await host.spawn(Program(DNS, argv, LOG, module=True))
 
         async def unmet() -> str:

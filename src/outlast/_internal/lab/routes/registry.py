@@ -8,15 +8,15 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any, Final
 
-from outlast.config._imported import with_replacements
-from outlast.config.cluster import ClusterSpec, ServiceSpec
-from outlast.config.traits import TRAITS
-from outlast.errors import UnavailableError
-from outlast.registry import Registry
-from outlast.routes.base import DelaysClients, Route, services_of
-from outlast.systems.base import Cluster, HasRoutes, HasServers, OutageModel, Role, RouteView
-from outlast.systems.safety import ConfinesLoad
-from outlast.systems.service import SERVICES
+from outlast._internal.base.config.cluster import ClusterSpec, ServiceSpec
+from outlast._internal.base.config.imported import with_replacements
+from outlast._internal.base.config.traits import TRAITS
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.registry import Registry
+from outlast._internal.lab.interfaces.base import Cluster, HasRoutes, HasServers, OutageModel, Role, RouteView
+from outlast._internal.lab.interfaces.safety import ConfinesLoad
+from outlast._internal.lab.interfaces.service import SERVICES
+from outlast._internal.lab.routes.base import DelaysClients, Route, services_of
 
 
 class _Routes(Registry[Route]):

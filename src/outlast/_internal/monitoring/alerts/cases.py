@@ -12,17 +12,17 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.config.cluster import NodeSpec
-from outlast.errors import ClusterError
-from outlast.faults import journal
-from outlast.faults.base import with_defaults
-from outlast.faults.registry import fault
-from outlast.faults.targets import resolve
-from outlast.history.documents import JSON
-from outlast.run.injections import Injections
-from outlast.systems.base import Cluster, HasConsensus, HasPrimary, HasServers, Killable
-from outlast.systems.wait import wait_for
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config.cluster import NodeSpec
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import with_defaults
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.drill.run.injections import Injections
+from outlast._internal.lab.interfaces.base import Cluster, HasConsensus, HasPrimary, HasServers, Killable
+from outlast._internal.lab.interfaces.wait import wait_for
 
 POSTGRES: Final = "postgres"
 ELECTIONS: Final = 3

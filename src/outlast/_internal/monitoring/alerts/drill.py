@@ -18,25 +18,25 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from outlast.checkers.base import Verdict, worst
-from outlast.clock import deadline_ns, now_ns, seconds_between
-from outlast.clusters.service_registry import start_member
-from outlast.config import ClientsSpec, WorkloadSpec
-from outlast.errors import ClusterError, UnavailableError
-from outlast.history.documents import JSON
-from outlast.history.store import RECORDINGS
-from outlast.notify.notifier import notifying
-from outlast.plugins.monitoring.alerts.cases import CASES, AlertCase, AlertStage
-from outlast.plugins.monitoring.alerts.own_rules import OwnRuleRow, OwnRules, own_rules
-from outlast.plugins.monitoring.exporter.alert_log import ALERTS_FILE, AlertEvent, AlertLog
-from outlast.plugins.monitoring.rule_file import RuleFile
-from outlast.plugins.monitoring.services import watcher
-from outlast.run.live_feed import LiveFeed, announced
-from outlast.run.load import CLIENT_HOST, Load
-from outlast.run.request import RunRequest
-from outlast.systems._supervisor import RunSupervisor
-from outlast.systems.base import Cluster, HasServers
-from outlast.systems.wait import wait_for, wait_until_ready
+from outlast._internal.base.clock import deadline_ns, now_ns, seconds_between
+from outlast._internal.base.config import ClientsSpec, WorkloadSpec
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.drill.notify.notifier import notifying
+from outlast._internal.drill.run.live_feed import LiveFeed, announced
+from outlast._internal.drill.run.load import CLIENT_HOST, Load
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.lab.clusters.service_registry import start_member
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.lab.interfaces.supervisor import RunSupervisor
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
+from outlast._internal.monitoring.alerts.cases import CASES, AlertCase, AlertStage
+from outlast._internal.monitoring.alerts.own_rules import OwnRuleRow, OwnRules, own_rules
+from outlast._internal.monitoring.exporter.alert_log import ALERTS_FILE, AlertEvent, AlertLog
+from outlast._internal.monitoring.rule_file import RuleFile
+from outlast._internal.monitoring.services import watcher
+from outlast._internal.results.checkers.base import Verdict, worst
+from outlast._internal.results.history.store import RECORDINGS
 
 LIMIT_S: Final = 15.0
 QUIET_S: Final = 20.0

@@ -17,18 +17,18 @@ from difflib import get_close_matches
 from typing import Final, Protocol
 from urllib.parse import quote
 
-from outlast.clock import deadline_ns, now_ns, seconds_between
-from outlast.clusters.service_registry import process_ids
-from outlast.errors import ClusterError, HostError
-from outlast.history.documents import JSON
-from outlast.plugins.monitoring import prometheus
-from outlast.plugins.monitoring.exporter.alert_log import OWN_LABEL, AlertEvent, AlertLog
-from outlast.plugins.monitoring.promql import Selector, lacking, selectors
-from outlast.plugins.monitoring.rule_file import OwnRule, RuleFile
-from outlast.plugins.monitoring.services import watcher
-from outlast.systems import http
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for
+from outlast._internal.base.clock import deadline_ns, now_ns, seconds_between
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.lab.clusters.service_registry import process_ids
+from outlast._internal.lab.interfaces import http
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.monitoring import prometheus
+from outlast._internal.monitoring.exporter.alert_log import OWN_LABEL, AlertEvent, AlertLog
+from outlast._internal.monitoring.promql import Selector, lacking, selectors
+from outlast._internal.monitoring.rule_file import OwnRule, RuleFile
+from outlast._internal.monitoring.services import watcher
 
 ASK_TIMEOUT_S: Final = 10.0
 LOAD_TIMEOUT_S: Final = 20.0

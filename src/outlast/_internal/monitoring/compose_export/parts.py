@@ -7,13 +7,13 @@ from dataclasses import dataclass, field
 from importlib.resources import files
 from typing import Final, Protocol, TypeAlias, runtime_checkable
 
-from outlast.clusters.export_coverage import Coverage
-from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
-from outlast.plugins.monitoring.exporter_service import ROLE
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers.bootstrap import identifier
-from outlast.plugins.postgres.servers.seed import SUPERUSER
-from outlast.plugins.postgres.servers.server import quote
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast._internal.lab.clusters.export_coverage import Coverage
+from outlast._internal.monitoring.exporter_service import ROLE
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers.bootstrap import identifier
+from outlast._internal.postgres.servers.seed import SUPERUSER
+from outlast._internal.postgres.servers.server import quote
 
 POSTGRES_MAJOR: Final = 15
 """The PostgreSQL version that Debian 12 ships."""

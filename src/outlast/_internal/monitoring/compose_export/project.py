@@ -16,11 +16,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, TypeGuard
 
-from outlast.clusters.export_coverage import Coverage, not_exported
-from outlast.clusters.exports import yaml_text
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.plugins.compose.export.parts import (
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.clusters.export_coverage import Coverage, not_exported
+from outlast._internal.lab.clusters.exports import yaml_text
+from outlast._internal.lab.interfaces.registry import SYSTEMS
+from outlast._internal.monitoring.compose_export import services as monitoring
+from outlast._internal.monitoring.compose_export.parts import (
     DATA,
     DCS_DATA,
     IMAGE,
@@ -30,9 +32,7 @@ from outlast.plugins.compose.export.parts import (
     escaped,
     lines,
 )
-from outlast.plugins.monitoring import compose as monitoring
-from outlast.plugins.monitoring.services import MONITORING_KINDS
-from outlast.systems.registry import SYSTEMS
+from outlast._internal.monitoring.services import MONITORING_KINDS
 
 SECRET_FILE: Final = ".env"
 APP_PASSWORD: Final = "APP_PASSWORD"

@@ -9,9 +9,12 @@ from pathlib import Path
 from typing import Final
 
 import outlast
-from outlast.config.cluster import ClusterSpec, ServiceSpec
-from outlast.errors import HarnessError, UnavailableError
-from outlast.plugins.compose.export.parts import (
+from outlast._internal.base.config.cluster import ClusterSpec, ServiceSpec
+from outlast._internal.base.errors import HarnessError, UnavailableError
+from outlast._internal.base.registry import built_in_plugins
+from outlast._internal.lab.interfaces.credentials import PASSFILE
+from outlast._internal.monitoring import alertmanager, prometheus
+from outlast._internal.monitoring.compose_export.parts import (
     CONFIG,
     HOME,
     Container,
@@ -20,15 +23,12 @@ from outlast.plugins.compose.export.parts import (
     password_script,
     script,
 )
-from outlast.plugins.monitoring import alertmanager, prometheus
-from outlast.plugins.monitoring.exporter import config
-from outlast.plugins.monitoring.exporter.probes import EXPORTER_PROBES
-from outlast.plugins.monitoring.exporter_service import ROLE, config_for
-from outlast.plugins.monitoring.grafana.export import DASHBOARDS_FOLDER, PROVISIONING_FOLDER, provisioned
-from outlast.plugins.monitoring.jobs import jobs, receiver
-from outlast.plugins.monitoring.services import watcher
-from outlast.registry import built_in_plugins
-from outlast.systems.credentials import PASSFILE
+from outlast._internal.monitoring.exporter import config
+from outlast._internal.monitoring.exporter.probes import EXPORTER_PROBES
+from outlast._internal.monitoring.exporter_service import ROLE, config_for
+from outlast._internal.monitoring.grafana.export import DASHBOARDS_FOLDER, PROVISIONING_FOLDER, provisioned
+from outlast._internal.monitoring.jobs import jobs, receiver
+from outlast._internal.monitoring.services import watcher
 
 PASSWORDS: Final = {ROLE: "MONITOR_PASSWORD"}
 GRAFANA_IMAGE: Final = "grafana/grafana:11.2.0"
@@ -42,8 +42,8 @@ The ``postgres`` job scrapes postgres_exporter, whose metrics no dashboard shows
 """
 
 _MODULES: Final = """
-import sys, outlast.plugins.monitoring.exporter.main
-outlast.plugins.monitoring.exporter.probes.probes_of(sys.argv[1])
+import sys, outlast._internal.monitoring.exporter.main
+outlast._internal.monitoring.exporter.probes.probes_of(sys.argv[1])
 print(*(module.__file__ for module in sys.modules.values() if getattr(module, "__file__", None)), sep="\\n")
 """
 

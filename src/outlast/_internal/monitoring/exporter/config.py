@@ -8,7 +8,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Final
 
-from outlast.former_name import is_former_command
+from outlast._internal.base.former_name import is_former_command
 
 FILE: Final = "exporter.json"
 PORT: Final = 9187

@@ -16,11 +16,11 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.plugins.monitoring.exporter.alert_log import ALERTS_FILE
-from outlast.plugins.monitoring.exporter.config import ExporterConfig
-from outlast.plugins.monitoring.exporter.metrics import exposition
-from outlast.plugins.monitoring.exporter.sampler import Sampler
+from outlast._internal.base.clock import now_ns
+from outlast._internal.monitoring.exporter.alert_log import ALERTS_FILE
+from outlast._internal.monitoring.exporter.config import ExporterConfig
+from outlast._internal.monitoring.exporter.metrics import exposition
+from outlast._internal.monitoring.exporter.sampler import Sampler
 
 ALERTS_BYTES_MAX: Final = 16 * 1024 * 1024
 REQUEST_TIMEOUT_S: Final = 5.0

@@ -11,10 +11,10 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from prometheus_client.metrics_core import Metric
 from prometheus_client.registry import Collector
 
-from outlast.clock import now_ns, seconds_between
-from outlast.plugins.monitoring.exporter.probes import probes_of
-from outlast.plugins.monitoring.exporter.sample import NodeSample
-from outlast.plugins.monitoring.exporter.state import LabSamples, NodeSamples
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.monitoring.exporter.probes import probes_of
+from outlast._internal.monitoring.exporter.sample import NodeSample
+from outlast._internal.monitoring.exporter.state import LabSamples, NodeSamples
 
 Rows = Iterable[tuple[tuple[str, ...], float | None]]
 

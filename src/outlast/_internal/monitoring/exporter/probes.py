@@ -10,9 +10,9 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
-from outlast.plugins.monitoring.exporter.state import ManagerSample, StoreSample
-from outlast.registry import Registry
+from outlast._internal.base.registry import Registry
+from outlast._internal.monitoring.exporter.config import ExporterConfig, ExporterTarget
+from outlast._internal.monitoring.exporter.state import ManagerSample, StoreSample
 
 LOOK_TIMEOUT_S: Final = 1.0
 

@@ -12,8 +12,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, Final
 
-from outlast.plugins.postgres.servers.views import LSN, TIMELINE
-from outlast.plugins.postgres.servers.wal_consumers import STANDBYS
+from outlast._internal.postgres.servers.views import LSN, TIMELINE
+from outlast._internal.postgres.servers.wal_consumers import STANDBYS
 
 QUERY: Final = f"""
 SELECT pg_is_in_recovery(),

@@ -13,14 +13,14 @@ from typing import Final
 
 import psycopg
 
-from outlast.clock import now_ns, seconds_between
-from outlast.history.live import read_live
-from outlast.plugins.monitoring.exporter._sql_probe import SqlProbe
-from outlast.plugins.monitoring.exporter.config import ExporterConfig
-from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S, StoreProbe, probes_of
-from outlast.plugins.monitoring.exporter.sample import QUERY, sample_of
-from outlast.plugins.monitoring.exporter.state import LabSamples, NodeSamples
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.monitoring.exporter.config import ExporterConfig
+from outlast._internal.monitoring.exporter.probes import LOOK_TIMEOUT_S, StoreProbe, probes_of
+from outlast._internal.monitoring.exporter.sample import QUERY, sample_of
+from outlast._internal.monitoring.exporter.sql_probe import SqlProbe
+from outlast._internal.monitoring.exporter.state import LabSamples, NodeSamples
+from outlast._internal.results.history.live import read_live
 
 WHY_CHARS_MAX: Final = 160
 

@@ -5,9 +5,9 @@ from typing import Any
 
 import psycopg
 
-from outlast.plugins.monitoring.exporter.config import ExporterTarget
-from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S
-from outlast.plugins.postgres.servers.views import Connection, fetch_within
+from outlast._internal.monitoring.exporter.config import ExporterTarget
+from outlast._internal.monitoring.exporter.probes import LOOK_TIMEOUT_S
+from outlast._internal.postgres.servers.views import Connection, fetch_within
 
 
 class SqlProbe:

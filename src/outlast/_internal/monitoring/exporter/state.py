@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.clock import seconds_between
-from outlast.history.live import Live
-from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
-from outlast.plugins.monitoring.exporter.sample import NodeSample, StandbySample
+from outlast._internal.base.clock import seconds_between
+from outlast._internal.monitoring.exporter.config import ExporterConfig, ExporterTarget
+from outlast._internal.monitoring.exporter.sample import NodeSample, StandbySample
+from outlast._internal.results.history.live import Live
 
 _COUNTED: Final = (
     "inserted",

@@ -1,4 +1,4 @@
-"""Generates the shipped Grafana dashboards: ``python -m outlast.plugins.monitoring.grafana.build``.
+"""Generates the shipped Grafana dashboards: ``python -m outlast._internal.monitoring.grafana.build``.
 
 This requires grafana-foundation-sdk from the ``dev`` extra. Using the dashboards does not. A test checks that
 the generated files match the definitions in ``DASHBOARDS``.
@@ -16,8 +16,8 @@ from grafana_foundation_sdk.cog.encoder import JSONEncoder
 from grafana_foundation_sdk.models.common import BigValueTextMode
 from grafana_foundation_sdk.models.dashboard import DataSourceRef, VariableOption
 
-from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS, FAULT_QUERY, json_path
-from outlast.plugins.monitoring.grafana.model import Dashboard, DashboardPanel
+from outlast._internal.monitoring.grafana.catalogue import DASHBOARDS, FAULT_QUERY, json_path
+from outlast._internal.monitoring.grafana.model import Dashboard, DashboardPanel
 
 SOURCE: Final = DataSourceRef(type_val="prometheus", uid="${datasource}")
 HEIGHTS: Final = {"stat": 4, "timeseries": 8, "state-timeline": 6, "table": 8}

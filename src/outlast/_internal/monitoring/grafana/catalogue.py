@@ -6,9 +6,9 @@ from importlib.resources import files
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.plugins.monitoring.grafana.model import Dashboard
-from outlast.registry import Registry
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.registry import Registry
+from outlast._internal.monitoring.grafana.model import Dashboard
 
 _LISTED: Final[Registry[Dashboard]] = Registry("dashboards", Dashboard)
 

@@ -6,10 +6,10 @@ import json
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.former_name import program_name
-from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS, json_path
-from outlast.plugins.monitoring.prometheus import SCRAPE_S
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.former_name import program_name
+from outlast._internal.monitoring.grafana.catalogue import DASHBOARDS, json_path
+from outlast._internal.monitoring.prometheus import SCRAPE_S
 
 DASHBOARDS_FOLDER: Final = "dashboards"
 PROVISIONING_FOLDER: Final = "provisioning"
@@ -22,7 +22,7 @@ def dashboard_json(file: str) -> str:
     except OSError as error:
         raise UnavailableError(
             f"cannot read the dashboard {error.filename}: {error.strerror}",
-            hint="generate it with: python -m outlast.plugins.monitoring.grafana.build",
+            hint="generate it with: python -m outlast._internal.monitoring.grafana.build",
         ) from error
 
 

@@ -11,14 +11,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.hosts.base import Host, Process, Program
-from outlast.plugins.monitoring.grafana.export import DASHBOARDS_FOLDER, PROVISIONING_FOLDER, provisioned
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.systems import credentials
-from outlast.systems.builds import own_program
-from outlast.systems.programs import missing, program
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.hosts.base import Host, Process, Program
+from outlast._internal.lab.interfaces import credentials
+from outlast._internal.lab.interfaces.builds import own_program
+from outlast._internal.lab.interfaces.programs import missing, program
+from outlast._internal.monitoring.grafana.export import DASHBOARDS_FOLDER, PROVISIONING_FOLDER, provisioned
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
 
 PORT: Final = 3000
 PROGRAM: Final = "grafana"

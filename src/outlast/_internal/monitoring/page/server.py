@@ -21,8 +21,8 @@ from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from typing import Final
 
-from outlast.plugins.monitoring.page import PAGE_FILES
-from outlast.plugins.monitoring.page.config import PageConfig
+from outlast._internal.monitoring.page import PAGE_FILES
+from outlast._internal.monitoring.page.config import PageConfig
 
 QUERY_PATHS: Final = ("/api/v1/query", "/api/v1/query_range")
 QUERY_TIMEOUT_S: Final = 10.0

@@ -7,9 +7,9 @@ from typing import Final, NotRequired, TypedDict, cast
 
 from pydantic import JsonValue
 
-from outlast.config.sections import ClusterSection, HasSections
-from outlast.config.traits import SystemTraits
-from outlast.plugins._stack.fact_types import HostFacts, SlotCopyFacts
+from outlast._internal.base.config.sections import ClusterSection, HasSections
+from outlast._internal.base.config.traits import SystemTraits
+from outlast._internal.deployment.stack.fact_types import HostFacts, SlotCopyFacts
 
 SYSTEM: Final = "as-written"
 ROUTE: Final = "entry"

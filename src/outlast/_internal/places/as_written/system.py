@@ -13,58 +13,78 @@ from typing import cast
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.drill import ENTRY_HOST
-from outlast.config.serialise import to_document
-from outlast.errors import ConfigError, UnavailableError
-from outlast.extras import missing
-from outlast.history._lab_differences import LabDifference
-from outlast.history._review import REVIEW_KEY, ReviewItem
-from outlast.history.assessment import FindingKind, UntestedItem
-from outlast.history.documents import JSON
-from outlast.hosts.base import Lab
-from outlast.plugins._deployment.hosts import HostFile, Stack
-from outlast.plugins._deployment.services import services_of
-from outlast.plugins._stack import entry, hosts, programs, roots
-from outlast.plugins._stack.auth_query import files_lacking_workload, login_differences
-from outlast.plugins._stack.baseline import StackBaseline, confirm_failover, stack_baseline
-from outlast.plugins._stack.cluster import StackCluster, SwitchableStack
-from outlast.plugins._stack.effective import effective_spec, manager_system, remedies_on_any_node
-from outlast.plugins._stack.facts import logins, sync_of, version_of
-from outlast.plugins._stack.failures import StackFailures
-from outlast.plugins._stack.fixes import with_fix
-from outlast.plugins._stack.guest.seal import SYSTEM_CALLS
-from outlast.plugins._stack.installation import Installation
-from outlast.plugins._stack.known_stacks import packed, stack_adapter
-from outlast.plugins._stack.layout import layout_of
-from outlast.plugins._stack.observed import with_watchdog_warning
-from outlast.plugins._stack.passwords import fill_passwords
-from outlast.plugins._stack.patroni_files import require_debian_tools
-from outlast.plugins._stack.reader import known_stack, stack_of
-from outlast.plugins._stack.section import OWN_BUILDS, SETTABLE, STACK, SYSTEM, StackFacts, facts_of
-from outlast.plugins._stack.service_advice import service_advice
-from outlast.plugins._stack.simulation import simulated_spec
-from outlast.plugins._stack.versions.choice import LabPrograms, provide_patroni
-from outlast.plugins._stack.versions.patroni_changes import is_usable
-from outlast.plugins._stack.versions.postgres_features import provide_features, require_features
-from outlast.plugins._stack.versions.upgrade import patroni_upgrade
-from outlast.plugins.postgres._own_data.check import check_data
-from outlast.plugins.postgres._own_data.load import load_data
-from outlast.plugins.postgres._own_data.section import EXTENSIONS
-from outlast.plugins.postgres.builds._clients import lab_build
-from outlast.plugins.postgres.builds._extensions import require_extensions, with_extensions
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.plugins.postgres.builds.provisioning import provide_postgres
-from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
-from outlast.systems import credentials
-from outlast.systems._sealed_hosts import ENTRY_PORT
-from outlast.systems.assessment import FailureMode, ObservedSymptom, Remedy
-from outlast.systems.base import Progress
-from outlast.systems.builds import own_program
-from outlast.systems.on_demand import on_demand
-from outlast.systems.registry import system
-from outlast.systems.system import System, publish
-from outlast.workloads.config import CLIENT_HOST
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.drill import ENTRY_HOST
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.extras import missing
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.deployment.hosts import HostFile, Stack
+from outlast._internal.deployment.services import services_of
+from outlast._internal.deployment.stack.facts import logins, sync_of, version_of
+from outlast._internal.deployment.stack.passwords import fill_passwords
+from outlast._internal.drill.workloads.config import CLIENT_HOST
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces import credentials
+from outlast._internal.lab.interfaces.assessment import FailureMode, ObservedSymptom, Remedy
+from outlast._internal.lab.interfaces.base import Progress
+from outlast._internal.lab.interfaces.builds import own_program
+from outlast._internal.lab.interfaces.on_demand import on_demand
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.sealed_hosts import ENTRY_PORT
+from outlast._internal.lab.interfaces.system import System, publish
+from outlast._internal.places.as_written.guest.seal import SYSTEM_CALLS
+from outlast._internal.places.as_written.production import entry
+from outlast._internal.places.as_written.production.auth_query import (
+    files_lacking_workload,
+    login_differences,
+)
+from outlast._internal.places.as_written.production.layout import layout_of
+from outlast._internal.places.as_written.production.observed import with_watchdog_warning
+from outlast._internal.places.as_written.reading.effective import (
+    effective_spec,
+    manager_system,
+    remedies_on_any_node,
+)
+from outlast._internal.places.as_written.reading.known_stacks import packed, stack_adapter
+from outlast._internal.places.as_written.reading.reader import known_stack, stack_of
+from outlast._internal.places.as_written.reading.simulation import simulated_spec
+from outlast._internal.places.as_written.remedies.fixes import with_fix
+from outlast._internal.places.as_written.remedies.service_advice import service_advice
+from outlast._internal.places.as_written.running.baseline import (
+    StackBaseline,
+    confirm_failover,
+    stack_baseline,
+)
+from outlast._internal.places.as_written.running.cluster import StackCluster, SwitchableStack
+from outlast._internal.places.as_written.sandbox import hosts, roots
+from outlast._internal.places.as_written.sandbox.patroni_files import require_debian_tools
+from outlast._internal.places.as_written.scenarios.failures import StackFailures
+from outlast._internal.places.as_written.section import (
+    OWN_BUILDS,
+    SETTABLE,
+    STACK,
+    SYSTEM,
+    StackFacts,
+    facts_of,
+)
+from outlast._internal.places.as_written.software import programs
+from outlast._internal.places.as_written.software.choice import LabPrograms, provide_patroni
+from outlast._internal.places.as_written.software.patroni_changes import is_usable
+from outlast._internal.places.as_written.software.postgres_features import provide_features, require_features
+from outlast._internal.places.as_written.software.upgrade import patroni_upgrade
+from outlast._internal.places.as_written.startup.installation import Installation
+from outlast._internal.postgres.builds.clients import lab_build
+from outlast._internal.postgres.builds.extensions import require_extensions, with_extensions
+from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.postgres.builds.provisioning import provide_postgres
+from outlast._internal.postgres.datasets.load import check_dataset, load_dataset
+from outlast._internal.postgres.own_data.check import check_data
+from outlast._internal.postgres.own_data.load import load_data
+from outlast._internal.postgres.own_data.section import EXTENSIONS
+from outlast._internal.results.history.assessment import FindingKind, UntestedItem
+from outlast._internal.results.history.review import REVIEW_KEY, ReviewItem
 
 _UNANNOUNCED = "virtual-ip-not-announced"
 _CORRECTION_COSTS = {
@@ -93,7 +113,7 @@ class AsWrittenSystem(System[StackCluster]):
     fails_over_slowly = True
     parent_processes: Mapping[str, str] = {"postmaster": "postgres"}
     target_needs: Mapping[str, str] = {ENTRY_HOST: "a directory of your own files (--system DIR)"}
-    reported_versions = on_demand("outlast.plugins.postgres.builds.running_version:running_version")
+    reported_versions = on_demand("outlast._internal.postgres.builds.running_version:running_version")
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return why a spec is invalid, or None. A spec may not override a setting that the user's files determine."""
@@ -265,7 +285,9 @@ class AsWrittenSystem(System[StackCluster]):
         return precautions
 
     def _review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
-        from outlast.plugins._stack.review import review_files  # imported here, because drills do not need it
+        from outlast._internal.review.files import (
+            review_files,  # imported here, because drills do not need it
+        )
 
         facts = facts_of(spec)
         try:

@@ -1,8 +1,8 @@
 """Attaches the user's own clusters as labs. Outlast observes them, and changes them only as the user allows."""
 
-from outlast.registry import Plugin
+from outlast._internal.base.registry import Plugin
 
 PLUGIN = Plugin(
-    traits={"attached": "outlast.plugins.postgres.traits:SERVER_TRAITS"},
+    traits={"attached": "outlast._internal.postgres.traits:SERVER_TRAITS"},
     adopters={"attached": ".runtime:RUNTIME"},
 )

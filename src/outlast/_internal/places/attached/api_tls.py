@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ConfigError
+from outlast._internal.base.errors import ConfigError
 
 TLS_KEYS: Final = ("api_ca", "api_cert", "api_key")
 """The keys in an attached cluster's file that hold the certificate paths, in the order of the fields of ``ApiTls``."""

@@ -14,22 +14,28 @@ from typing import Any, Final
 
 from pydantic import ValidationError
 
-from outlast.clusters.lookup import is_attached, lab_folder, write_spec
-from outlast.config.document import read_document
-from outlast.config.serialise import to_document
-from outlast.config.writing import yaml_text
-from outlast.errors import ClusterError, ConfigError, UnavailableError
-from outlast.files import write_atomic
-from outlast.hosts.attached.lab import AttachedLab
-from outlast.plugins.attached.guarded import AttachedCluster, ManagedCluster, attached_cluster
-from outlast.plugins.attached.identity import WrongTargetError
-from outlast.plugins.attached.machines import HERE
-from outlast.plugins.attached.managers import HasOutageBound
-from outlast.plugins.attached.session import SCHEMA_NOTE, remove_leftovers, remove_schema, reserved
-from outlast.plugins.attached.spec import ATTACHED_NAME, LOAD_NAME, PERMISSIONS, AttachedSpec, validated
-from outlast.plugins.postgres.servers.remote_probe import ServerSighting, servers_of
+from outlast._internal.base.config.document import read_document
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.config.writing import yaml_text
+from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.lab.clusters.lookup import is_attached, lab_folder, write_spec
+from outlast._internal.lab.hosts.attached.lab import AttachedLab
+from outlast._internal.places.attached.guarded import AttachedCluster, ManagedCluster, attached_cluster
+from outlast._internal.places.attached.identity import WrongTargetError
+from outlast._internal.places.attached.machines import HERE
+from outlast._internal.places.attached.managers import HasOutageBound
+from outlast._internal.places.attached.session import SCHEMA_NOTE, remove_leftovers, remove_schema, reserved
+from outlast._internal.places.attached.spec import (
+    ATTACHED_NAME,
+    LOAD_NAME,
+    PERMISSIONS,
+    AttachedSpec,
+    validated,
+)
+from outlast._internal.postgres.servers.remote_probe import ServerSighting, servers_of
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.attached.attachment")
 
 _FORCE: Final = "try again later, or pass --force to detach anyway"
 

@@ -15,18 +15,18 @@ from typing import Any, Final
 
 import psycopg
 
-from outlast.clock import deadline_ns, now_ns
-from outlast.errors import UnavailableError
-from outlast.plugins._deployment.facts.problem import FactProblem
-from outlast.plugins.attached._eligibility import Eligibility, ReportsEligibility
-from outlast.plugins.attached._failover_obstacles import obstacles
-from outlast.plugins.attached._host_facts import NodeHosts
-from outlast.plugins.attached.cluster import AttachedServers
-from outlast.plugins.postgres.servers.failover_cost import WAITED_FOR
-from outlast.plugins.postgres.servers.remote_probe import one_line
-from outlast.plugins.postgres.servers.views import Connection, fetch_within
-from outlast.systems.base import ClusterView
-from outlast.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.base.clock import deadline_ns, now_ns
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.deployment.facts.problem import FactProblem
+from outlast._internal.lab.interfaces.base import ClusterView
+from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.eligibility import Eligibility, ReportsEligibility
+from outlast._internal.places.attached.failover_obstacles import obstacles
+from outlast._internal.places.attached.host_facts import NodeHosts
+from outlast._internal.postgres.servers.failover_cost import WAITED_FOR
+from outlast._internal.postgres.servers.remote_probe import one_line
+from outlast._internal.postgres.servers.views import Connection, fetch_within
 
 REPLAY_S: Final = 5.0
 HINT: Final = "check outlast status; repair replication or the manager, or attach the missing standbys"

@@ -8,17 +8,17 @@ from typing import Final
 
 import psycopg
 
-from outlast.clusters.diagnosis import CheckState, Diagnosis
-from outlast.errors import HostError
-from outlast.plugins.attached._client_path import route_trouble, unit_trouble
-from outlast.plugins.attached._failover_checks import examine_failover
-from outlast.plugins.attached._host_facts import observe_nodes
-from outlast.plugins.attached.cluster import AttachedServers
-from outlast.plugins.attached.machines import Machines
-from outlast.plugins.attached.sync_mode import UNKNOWN, SyncReading
-from outlast.plugins.postgres.servers.foreign_cluster import HIDDEN, ForeignCluster, describe
-from outlast.plugins.postgres.servers.restricted_functions import PAUSED, RECEIVER, REPLICATION
-from outlast.systems.base import HasLeaderRecord, NodeView, Role
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
+from outlast._internal.lab.interfaces.base import HasLeaderRecord, NodeView, Role
+from outlast._internal.places.attached.client_path import route_trouble, unit_trouble
+from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.failover_checks import examine_failover
+from outlast._internal.places.attached.host_facts import observe_nodes
+from outlast._internal.places.attached.machines import Machines
+from outlast._internal.places.attached.sync_mode import UNKNOWN, SyncReading
+from outlast._internal.postgres.servers.foreign_cluster import HIDDEN, ForeignCluster, describe
+from outlast._internal.postgres.servers.restricted_functions import PAUSED, RECEIVER, REPLICATION
 
 MAY_LOOK: Final = "GRANT pg_monitor TO the user"
 

@@ -7,15 +7,15 @@ from typing import Final
 
 import psycopg
 
-from outlast.errors import HostError
-from outlast.hosts.attached.transport import SSH
-from outlast.plugins._deployment.remote import ask
-from outlast.plugins.attached.cluster import AttachedServers
-from outlast.plugins.attached.spec import AttachedSpec
-from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers.remote_probe import LOOK_TIMEOUT_S, one_line
-from outlast.plugins.postgres.servers.views import fetch_within
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.deployment.remote import ask
+from outlast._internal.lab.hosts.attached.transport import SSH
+from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.spec import AttachedSpec
+from outlast._internal.postgres.servers.any_encoding import open_connection
+from outlast._internal.postgres.servers.remote_probe import LOOK_TIMEOUT_S, one_line
+from outlast._internal.postgres.servers.views import fetch_within
 
 _INACTIVE: Final = """
 for unit; do [ "$(systemctl show --value -p SubState "$unit")" = running ] || record inactive "$unit"; done

@@ -16,29 +16,29 @@ from typing import TYPE_CHECKING, Final
 import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.config.cluster import ClusterSpec
-from outlast.history.documents import JSON
-from outlast.hosts.base import Lab
-from outlast.plugins.attached.identity import IdentityCheck, ServerIdentity, Witness
-from outlast.plugins.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec
-from outlast.plugins.attached.sync_mode import UNKNOWN, SyncReading, read_sync
-from outlast.plugins.postgres._features.archiving import RETRY_WAIT_S
-from outlast.plugins.postgres._features.servers import FeaturedServers
-from outlast.plugins.postgres.routes.connection import ROLES
-from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_TIMEOUT_MS
-from outlast.plugins.postgres.servers.foreign_cluster import as_view, describe
-from outlast.plugins.postgres.servers.remote_probe import LOOK_TIMEOUT_S, ServerSighting, ask, defaults
-from outlast.plugins.postgres.servers.views import Connection, fetch_within
-from outlast.systems.base import ClusterView, OutageModel, Role, RouteView
-from outlast.systems.credentials import Credentials
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces.base import ClusterView, OutageModel, Role, RouteView
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.places.attached.identity import IdentityCheck, ServerIdentity, Witness
+from outlast._internal.places.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec
+from outlast._internal.places.attached.sync_mode import UNKNOWN, SyncReading, read_sync
+from outlast._internal.postgres.features.archiving import RETRY_WAIT_S
+from outlast._internal.postgres.features.servers import FeaturedServers
+from outlast._internal.postgres.routes.connection import ROLES
+from outlast._internal.postgres.servers.any_encoding import open_connection
+from outlast._internal.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_TIMEOUT_MS
+from outlast._internal.postgres.servers.foreign_cluster import as_view, describe
+from outlast._internal.postgres.servers.remote_probe import LOOK_TIMEOUT_S, ServerSighting, ask, defaults
+from outlast._internal.postgres.servers.views import Connection, fetch_within
 
 if TYPE_CHECKING:
-    from outlast.faults.base import Fault
-    from outlast.plugins.attached._host_facts import NodeHosts
-    from outlast.plugins.attached._ssh.secrets import HostSecrets
-    from outlast.plugins.attached.machines import Machines
+    from outlast._internal.drill.faults.base import Fault
+    from outlast._internal.places.attached.host_facts import NodeHosts
+    from outlast._internal.places.attached.machines import Machines
+    from outlast._internal.places.attached.ssh.secrets import HostSecrets
 
 SYNC_STANDBYS_MAX: Final = 64
 IN_SCHEMA: Final = f"-c search_path={LOAD_NAME}"
@@ -99,7 +99,7 @@ class AttachedServers(FeaturedServers):
     def machines(self) -> Machines:
         """Outlast's agent processes on the cluster's machines. ``session.py`` starts and stops them."""
         # imported lazily: read-only use needs no agents
-        from outlast.plugins.attached.machines import Machines
+        from outlast._internal.places.attached.machines import Machines
 
         return Machines(self.attached, self.lab.folder, self)
 

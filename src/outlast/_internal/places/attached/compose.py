@@ -19,14 +19,14 @@ from typing import Final
 
 from psycopg.conninfo import make_conninfo
 
-from outlast.errors import ClusterError
-from outlast.hosts.docker.compose import ProjectContainer, containers
-from outlast.hosts.docker.health import QUESTION
-from outlast.plugins.attached.api_tls import ApiTls
-from outlast.plugins.attached.discovery import discover
-from outlast.plugins.attached.managers import ATTACHMENTS, NO_MANAGER
-from outlast.plugins.attached.spec import AttachedSpec, as_name
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.docker.compose import ProjectContainer, containers
+from outlast._internal.lab.hosts.docker.health import QUESTION
+from outlast._internal.places.attached.api_tls import ApiTls
+from outlast._internal.places.attached.discovery import discover
+from outlast._internal.places.attached.managers import ATTACHMENTS, NO_MANAGER
+from outlast._internal.places.attached.spec import AttachedSpec, as_name
 
 SUPERUSERS: Final = {
     "PGPASSWORD_SUPERUSER": "PGUSER_SUPERUSER",  # Spilo

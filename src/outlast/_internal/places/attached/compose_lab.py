@@ -17,21 +17,21 @@ from typing import Final
 
 from psycopg.conninfo import make_conninfo
 
-from outlast._private_files import write_private
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters.lifecycle import BringUp
-from outlast.clusters.lookup import is_attached, lab_folder
-from outlast.clusters.removal import take_down
-from outlast.errors import ClusterError, ConfigError
-from outlast.hosts.attached.lab import AttachedLab
-from outlast.hosts.docker import compose
-from outlast.plugins.attached.attachment import attach
-from outlast.plugins.attached.compose import discover_project, passwords
-from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.plugins.attached.spec import AttachedSpec, as_name
-from outlast.systems.base import Progress
-from outlast.systems.credentials import PASSFILE
-from outlast.timeout_scaling import scaled_deadline_ns
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.base.private_files import write_private
+from outlast._internal.base.timeout_scaling import scaled_deadline_ns
+from outlast._internal.lab.clusters.lifecycle import BringUp
+from outlast._internal.lab.clusters.lookup import is_attached, lab_folder
+from outlast._internal.lab.clusters.removal import take_down
+from outlast._internal.lab.hosts.attached.lab import AttachedLab
+from outlast._internal.lab.hosts.docker import compose
+from outlast._internal.lab.interfaces.base import Progress
+from outlast._internal.lab.interfaces.credentials import PASSFILE
+from outlast._internal.places.attached.attachment import attach
+from outlast._internal.places.attached.compose import discover_project, passwords
+from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.places.attached.spec import AttachedSpec, as_name
 
 WHOLE_TIMEOUT_S: Final = 120.0
 SETTLED_S: Final = 5.0

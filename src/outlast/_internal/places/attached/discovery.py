@@ -23,25 +23,25 @@ import psycopg
 from psycopg.conninfo import make_conninfo
 from pydantic import ValidationError
 
-from outlast.errors import ClusterError, ConfigError
-from outlast.plugins.attached.api_tls import ApiTls
-from outlast.plugins.attached.attachment import as_observed
-from outlast.plugins.attached.identity import identify_all
-from outlast.plugins.attached.manager_search import ask_beside_servers, report_missed_manager
-from outlast.plugins.attached.managers import ATTACHMENTS, NO_MANAGER, URL, Discovered, ListedMember
-from outlast.plugins.attached.platforms import PlatformRequest, platform_of
-from outlast.plugins.attached.scopes import matching_scopes, scopes_of
-from outlast.plugins.attached.spec import AttachedNode, AttachedSpec, as_name
-from outlast.plugins.attached.sync_mode import reading_of
-from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers.foreign_cluster import ForeignCluster, look
-from outlast.plugins.postgres.servers.remote_probe import (
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.lab.interfaces.base import NodeView, Role
+from outlast._internal.places.attached.api_tls import ApiTls
+from outlast._internal.places.attached.attachment import as_observed
+from outlast._internal.places.attached.identity import identify_all
+from outlast._internal.places.attached.manager_search import ask_beside_servers, report_missed_manager
+from outlast._internal.places.attached.managers import ATTACHMENTS, NO_MANAGER, URL, Discovered, ListedMember
+from outlast._internal.places.attached.platforms import PlatformRequest, platform_of
+from outlast._internal.places.attached.scopes import matching_scopes, scopes_of
+from outlast._internal.places.attached.spec import AttachedNode, AttachedSpec, as_name
+from outlast._internal.places.attached.sync_mode import reading_of
+from outlast._internal.postgres.servers.any_encoding import open_connection
+from outlast._internal.postgres.servers.foreign_cluster import ForeignCluster, look
+from outlast._internal.postgres.servers.remote_probe import (
     CONNECT_TIMEOUT_S,
     defaults,
     is_local,
     servers_of,
 )
-from outlast.systems.base import NodeView, Role
 
 _PER_SERVER: Final = ("host", "hostaddr", "port", "dbname", "user", "options")
 

@@ -8,21 +8,21 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
-from outlast.errors import ConfigError
-from outlast.faults.registry import fault
-from outlast.faults.targets import resolve
-from outlast.history.history import means
-from outlast.plugins.attached._candidates import HINT, NoCandidateError
-from outlast.plugins.attached._watchdog_resets import reset_warnings
-from outlast.plugins.attached.attachment import amended
-from outlast.plugins.attached.faults.guard import GuardedFault
-from outlast.plugins.attached.faults.steps import actions_of
-from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
-from outlast.plugins.attached.machines import HERE
-from outlast.plugins.attached.spec import GRANTS
-from outlast.run.plan import PlannedInjection, step_rng
-from outlast.systems.base import Cluster
-from outlast.systems.safety import adapted
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.drill.run.plan import PlannedInjection, step_rng
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.safety import adapted
+from outlast._internal.places.attached.attachment import amended
+from outlast._internal.places.attached.candidates import HINT, NoCandidateError
+from outlast._internal.places.attached.faults.guard import GuardedFault
+from outlast._internal.places.attached.faults.steps import actions_of
+from outlast._internal.places.attached.guarded import AttachedCluster, attached_cluster
+from outlast._internal.places.attached.machines import HERE
+from outlast._internal.places.attached.spec import GRANTS
+from outlast._internal.places.attached.watchdog_resets import reset_warnings
+from outlast._internal.results.history.history import means
 
 
 async def dry_run(cluster: Cluster, plan: Sequence[PlannedInjection], seed: int) -> list[str]:

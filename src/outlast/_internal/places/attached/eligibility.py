@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Protocol, runtime_checkable
 
-from outlast.plugins.attached.spec import AttachedNode
+from outlast._internal.places.attached.spec import AttachedNode
 
 
 @dataclass(slots=True)

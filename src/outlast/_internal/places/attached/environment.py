@@ -6,10 +6,10 @@ import os
 
 from psycopg import pq
 
-from outlast.errors import ClusterError, ConfigError
-from outlast.hosts.base import Lab
-from outlast.plugins.attached import spec
-from outlast.plugins.attached.spec import AttachedSpec
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.places.attached import spec
+from outlast._internal.places.attached.spec import AttachedSpec
 
 
 async def opened_environment(lab: Lab, node: str | None) -> dict[str, str]:
@@ -26,7 +26,7 @@ async def opened_environment(lab: Lab, node: str | None) -> dict[str, str]:
     if not attached.platform:
         return direct
     # The import is deferred, because this function needs it only for a cluster on a platform such as Kubernetes.
-    from outlast.plugins.attached.guarded import attached_cluster
+    from outlast._internal.places.attached.guarded import attached_cluster
 
     cluster = attached_cluster(lab, attached.cluster(), attached)
     await cluster.reach()

@@ -9,15 +9,15 @@ from collections.abc import Iterator
 
 import psycopg
 
-from outlast.clusters.diagnosis import CheckState, Diagnosis
-from outlast.plugins._deployment.facts.model import unobserved_line
-from outlast.plugins._deployment.facts.problem import FactProblem
-from outlast.plugins.attached._candidates import eligibility_reporter
-from outlast.plugins.attached._eligibility import Eligibility
-from outlast.plugins.attached._host_facts import NodeHosts
-from outlast.plugins.attached.cluster import AttachedServers
-from outlast.plugins.postgres.servers.remote_probe import one_line
-from outlast.systems.base import ClusterView
+from outlast._internal.deployment.facts.model import unobserved_line
+from outlast._internal.deployment.facts.problem import FactProblem
+from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
+from outlast._internal.lab.interfaces.base import ClusterView
+from outlast._internal.places.attached.candidates import eligibility_reporter
+from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.eligibility import Eligibility
+from outlast._internal.places.attached.host_facts import NodeHosts
+from outlast._internal.postgres.servers.remote_probe import one_line
 
 
 async def examine_failover(cluster: AttachedServers, hosts: NodeHosts) -> list[Diagnosis]:

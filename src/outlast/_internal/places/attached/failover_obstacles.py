@@ -6,14 +6,14 @@ import logging
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.plugins._deployment.facts.model import ObservedHost, unobserved_line
-from outlast.plugins._deployment.facts.problem import FactProblem
-from outlast.plugins.attached._host_facts import NodeHosts, observe_nodes
-from outlast.plugins.attached.cluster import AttachedServers
-from outlast.plugins.attached.machines import Machines
-from outlast.plugins.attached.spec import DCS_PROGRAMS, AttachedNode
+from outlast._internal.deployment.facts.model import ObservedHost, unobserved_line
+from outlast._internal.deployment.facts.problem import FactProblem
+from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.host_facts import NodeHosts, observe_nodes
+from outlast._internal.places.attached.machines import Machines
+from outlast._internal.places.attached.spec import DCS_PROGRAMS, AttachedNode
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.attached")
 
 _TESTED_BEFORE_EACH_FAULT: Final = ("server-stopped", "standby-not-streaming", "replay-paused")
 """The problems to ignore here, because the standbys are tested for them again just before each fault."""

@@ -16,15 +16,15 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from ruamel.yaml import YAML
 from ruamel.yaml.error import YAMLError
 
-from outlast._private_files import write_private
-from outlast.clusters import lookup
-from outlast.config.serialise import to_document
-from outlast.errors import ConfigError
-from outlast.files import atomic_path
-from outlast.plugins.attached.attachment import amended, read_file, unrecorded, without_empty
-from outlast.plugins.attached.managers import NO_MANAGER, UNKNOWN_OUTAGE_S
-from outlast.plugins.attached.spec import AttachedNode, AttachedSpec
-from outlast.plugins.attached.spec import attached as attached_spec
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.files import atomic_path
+from outlast._internal.base.private_files import write_private
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.places.attached.attachment import amended, read_file, unrecorded, without_empty
+from outlast._internal.places.attached.managers import NO_MANAGER, UNKNOWN_OUTAGE_S
+from outlast._internal.places.attached.spec import AttachedNode, AttachedSpec
+from outlast._internal.places.attached.spec import attached as attached_spec
 
 _ELSEWHERE: Final = "write to another file with --out, or delete this file"
 _LINE_CHARS: Final = 4096

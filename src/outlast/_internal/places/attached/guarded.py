@@ -1,4 +1,4 @@
-"""Adds the safety rules (``outlast.systems.safety``) and the manager's operations to an attached cluster.
+"""Adds the safety rules (``lab.interfaces.safety``) and the manager's operations to an attached cluster.
 
 The modules that implement the rules are imported lazily, because most read-only commands do not need them.
 """
@@ -15,25 +15,25 @@ from typing import TYPE_CHECKING, Any
 
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import ClusterError
-from outlast.hosts.base import Host, Lab, ProcessInfo
-from outlast.plugins.attached.cluster import AttachedServers
-from outlast.plugins.attached.managers import MOVE_TIMEOUT_S, PrimaryManager
-from outlast.plugins.attached.platforms import PLATFORMS
-from outlast.plugins.attached.spec import LOAD_NAME, AttachedSpec
-from outlast.plugins.postgres.servers import process_watch
-from outlast.plugins.postgres.servers.dsn import per_host
-from outlast.systems.base import ClusterView
-from outlast.systems.wait import wait_for
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.hosts.base import Host, Lab, ProcessInfo
+from outlast._internal.lab.interfaces.base import ClusterView
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.managers import MOVE_TIMEOUT_S, PrimaryManager
+from outlast._internal.places.attached.platforms import PLATFORMS
+from outlast._internal.places.attached.spec import LOAD_NAME, AttachedSpec
+from outlast._internal.postgres.servers import process_watch
+from outlast._internal.postgres.servers.dsn import per_host
 
 if TYPE_CHECKING:
-    from outlast.clusters.diagnosis import Diagnosis
-    from outlast.config import DrillSpec, WorkloadSpec
-    from outlast.faults.base import Fault
-    from outlast.plugins.attached._host_logs import HostLogs
-    from outlast.systems.remote import CollectedLogs
-    from outlast.workloads.config import WorkerConfig
+    from outlast._internal.base.config import DrillSpec, WorkloadSpec
+    from outlast._internal.drill.faults.base import Fault
+    from outlast._internal.drill.workloads.config import WorkerConfig
+    from outlast._internal.lab.clusters.diagnosis import Diagnosis
+    from outlast._internal.lab.interfaces.remote import CollectedLogs
+    from outlast._internal.places.attached.host_logs import HostLogs
 
 
 class AttachedCluster(AttachedServers):
@@ -41,12 +41,12 @@ class AttachedCluster(AttachedServers):
 
     load_schema = LOAD_NAME
     _node_names: Mapping[str, str] = {}
-    _in_place_type = "outlast.plugins.attached._assess.in_place:InPlace"
+    _in_place_type = "outlast._internal.assess.attached.in_place:InPlace"
     """The import path of the class that runs ``outlast assess --in-place`` on this kind of cluster."""
 
     @cached_property
     def _logs(self) -> HostLogs:
-        from outlast.plugins.attached._host_logs import HostLogs
+        from outlast._internal.places.attached.host_logs import HostLogs
 
         return HostLogs(self.attached, self.machines, self.lab.folder)
 
@@ -63,7 +63,7 @@ class AttachedCluster(AttachedServers):
         view = await super().view()
         if view.missing or not self.attached.hosts or not self.machines.owed:
             return view
-        from outlast.plugins.attached._units import HostUnits
+        from outlast._internal.places.attached.units import HostUnits
 
         missing = await HostUnits(self.attached, self.machines).absent()
         return replace(view, ready=not missing, missing=missing)
@@ -88,7 +88,7 @@ class AttachedCluster(AttachedServers):
 
     def guard(self, kind: Fault) -> Fault:
         """Wrap a fault in the permission and quorum checks."""
-        from outlast.plugins.attached.faults.guard import GuardedFault
+        from outlast._internal.places.attached.faults.guard import GuardedFault
 
         return kind if isinstance(kind, GuardedFault) else GuardedFault(kind, self)
 
@@ -97,13 +97,13 @@ class AttachedCluster(AttachedServers):
 
         Raises UnavailableError if the drill may not run at all.
         """
-        from outlast.plugins.attached.safety_limits import limited
+        from outlast._internal.places.attached.safety_limits import limited
 
         return limited(drill, self.attached, self)
 
     async def within_limits(self, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
         """Await ``work``, and abort it if the run exceeds the cluster file's ``limits`` or meets its ``abort_when``."""
-        from outlast.plugins.attached.safety_limits import enforce_limits
+        from outlast._internal.places.attached.safety_limits import enforce_limits
 
         self.node_hosts = None  # each run observes the machines again
         await self._logs.find_sources()
@@ -111,7 +111,7 @@ class AttachedCluster(AttachedServers):
 
     def reserve(self, *, faults: bool) -> AbstractAsyncContextManager[None]:
         """Reserve the cluster for a with block, and clean up afterwards."""
-        from outlast.plugins.attached.session import session
+        from outlast._internal.places.attached.session import session
 
         return session(self, faults=faults)
 
@@ -121,7 +121,7 @@ class AttachedCluster(AttachedServers):
 
     async def prepare_load(self, workloads: Sequence[WorkloadSpec] = ()) -> None:
         """Check that the workloads can run here, and create their schema unless this command has already done so."""
-        from outlast.plugins.attached import session
+        from outlast._internal.places.attached import session
 
         for workload in workloads:
             session.check_relayed(workload, self.attached, self.relayed_timeouts)
@@ -132,13 +132,13 @@ class AttachedCluster(AttachedServers):
 
     def client_host(self, name: str) -> Host:
         """Return the host on which clients run, which is this machine."""
-        from outlast.hosts.attached.local_host import LocalHost
+        from outlast._internal.lab.hosts.attached.local_host import LocalHost
 
         return LocalHost(self.lab.folder, name)
 
     def confine(self, config: WorkerConfig) -> WorkerConfig:
         """Adapt a worker's settings to this cluster: the user's own passwords, the rate limit and any pooler."""
-        from outlast.plugins.attached.safety_limits import probe_rate_per_s
+        from outlast._internal.places.attached.safety_limits import probe_rate_per_s
 
         return replace(
             config,
@@ -156,7 +156,7 @@ class AttachedCluster(AttachedServers):
 
     async def examine(self) -> list[Diagnosis]:
         """Run the read-only checks and return their results."""
-        from outlast.plugins.attached.checks import examine_attached
+        from outlast._internal.places.attached.checks import examine_attached
 
         return await examine_attached(self)
 
@@ -193,8 +193,8 @@ class ManagedCluster(AttachedCluster):
 
     async def switchover(self, target: str | None) -> str:
         """Request a switchover from the manager and return the new primary. Raises ClusterError if it is refused."""
-        from outlast.plugins.attached._candidates import find_candidates
-        from outlast.plugins.attached._failover_obstacles import observe_once
+        from outlast._internal.places.attached.candidates import find_candidates
+        from outlast._internal.places.attached.failover_obstacles import observe_once
 
         self.attached.require("switchover")
         await self.verify()

@@ -12,16 +12,16 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.hosts.attached.transport import MachineAccess
-from outlast.plugins._deployment.facts.checks import problems_of
-from outlast.plugins._deployment.facts.model import ObservedHost
-from outlast.plugins._deployment.facts.observe import observe
-from outlast.plugins._deployment.facts.problem import FactProblem
-from outlast.plugins._deployment.facts.services import LiveHost, LiveService, survey
-from outlast.plugins._deployment.remote import shared_connections
-from outlast.plugins.attached.machines import Machines
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.deployment.facts.checks import problems_of
+from outlast._internal.deployment.facts.model import ObservedHost
+from outlast._internal.deployment.facts.observe import observe
+from outlast._internal.deployment.facts.problem import FactProblem
+from outlast._internal.deployment.facts.services import LiveHost, LiveService, survey
+from outlast._internal.deployment.remote import shared_connections
+from outlast._internal.lab.hosts.attached.transport import MachineAccess
+from outlast._internal.places.attached.machines import Machines
 
 TIMEOUT_S: Final = 180.0
 _ABOUT_ALL_HOSTS: Final = ("standby-barred", "service-unused", "virtual-address-absent")

@@ -16,18 +16,18 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.errors import HostError
-from outlast.history.history import Said
-from outlast.hosts.attached.remote_agent import LOG_BYTES
-from outlast.hosts.attached.transport import DOCKER
-from outlast.plugins._deployment.log_text import clean, message_of
-from outlast.plugins.attached._units import HostUnits
-from outlast.plugins.attached.machines import HERE, Machines
-from outlast.plugins.attached.spec import AttachedSpec
-from outlast.systems.remote import CollectedLogs
-from outlast.timeout_scaling import scaled
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.deployment.log_text import clean, message_of
+from outlast._internal.lab.hosts.attached.remote_agent import LOG_BYTES
+from outlast._internal.lab.hosts.attached.transport import DOCKER
+from outlast._internal.lab.interfaces.remote import CollectedLogs
+from outlast._internal.places.attached.machines import HERE, Machines
+from outlast._internal.places.attached.spec import AttachedSpec
+from outlast._internal.places.attached.units import HostUnits
+from outlast._internal.results.history.history import Said
 
 TIMEOUT_S: Final = 45.0
 _BEFORE_S: Final = 30.0

@@ -18,11 +18,17 @@ from typing import Any, Final, Protocol
 
 import psycopg
 
-from outlast.errors import UnavailableError
-from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers.remote_probe import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, one_line
-from outlast.plugins.postgres.servers.views import IS_STANDBY, SLOT_NAMES, SYSTEM_ID, Connection, fetch_within
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.postgres.servers.any_encoding import open_connection
+from outlast._internal.postgres.servers.remote_probe import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, one_line
+from outlast._internal.postgres.servers.views import (
+    IS_STANDBY,
+    SLOT_NAMES,
+    SYSTEM_ID,
+    Connection,
+    fetch_within,
+)
 
 _SAME_START_S: Final = 0.002
 """The tolerance for comparing start times, which some programs report only to the millisecond."""

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from pydantic import JsonValue
 
-    from outlast.config.formats.base import Path
-    from outlast.plugins.attached.sync_mode import SyncPolicy
+    from outlast._internal.base.config.formats.base import Path
+    from outlast._internal.places.attached.sync_mode import SyncPolicy
 
 
 @dataclass(slots=True)

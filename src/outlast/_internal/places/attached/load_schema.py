@@ -14,12 +14,12 @@ from typing import Any, Final
 
 from psycopg import sql
 
-from outlast.errors import UnavailableError
-from outlast.plugins.attached.spec import LOAD_NAME
-from outlast.plugins.postgres.servers.timeline_marks import SEES_REPLICATION, TIMELINE_TABLE
-from outlast.plugins.postgres.servers.views import Connection
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.places.attached.spec import LOAD_NAME
+from outlast._internal.postgres.servers.timeline_marks import SEES_REPLICATION, TIMELINE_TABLE
+from outlast._internal.postgres.servers.views import Connection
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.attached.load_schema")
 
 MARK: Final = "Created by Outlast for a test load; outlast detach removes it."
 

@@ -16,28 +16,33 @@ from typing import Final
 import psycopg
 from psycopg.conninfo import make_conninfo
 
-from outlast.config.importers.base import At, Source
-from outlast.config.importers.importer import Importer
-from outlast.config.importers.registry import IMPORTERS
-from outlast.errors import ClusterError
-from outlast.hosts.docker import compose
-from outlast.plugins.attached.attachment import unrecorded
-from outlast.plugins.attached.compose import passwords
-from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.plugins.attached.live_configuration import LiveConfiguration, LiveNode
-from outlast.plugins.attached.managers import ATTACHMENTS, LOOK_TIMEOUT_S, NO_MANAGER, SwitchoverAttachment
-from outlast.plugins.attached.spec import AttachedSpec
-from outlast.plugins.postgres.importers._hba import compare_hba
-from outlast.plugins.postgres.importers._topology import compare_placement
-from outlast.plugins.postgres.importers.draft import DEFINITE, Draft, DraftNode, cluster_name
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.options import setting_option
-from outlast.plugins.postgres.importers.postgres import take_parameters, take_version
-from outlast.plugins.postgres.importers.synchronous import take_standby_names, take_sync
-from outlast.plugins.postgres.servers.inspection import Survey
-from outlast.plugins.postgres.servers.remote_probe import one_line
-from outlast.plugins.postgres.servers.views import Connection, fetch_within
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.base.config.importers.importer import Importer
+from outlast._internal.base.config.importers.registry import IMPORTERS
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.docker import compose
+from outlast._internal.places.attached.attachment import unrecorded
+from outlast._internal.places.attached.compose import passwords
+from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.places.attached.live_configuration import LiveConfiguration, LiveNode
+from outlast._internal.places.attached.managers import (
+    ATTACHMENTS,
+    LOOK_TIMEOUT_S,
+    NO_MANAGER,
+    SwitchoverAttachment,
+)
+from outlast._internal.places.attached.spec import AttachedSpec
+from outlast._internal.postgres.servers.inspection import Survey
+from outlast._internal.postgres.servers.remote_probe import one_line
+from outlast._internal.postgres.servers.views import Connection, fetch_within
+from outlast._internal.translate.draft import DEFINITE, Draft, DraftNode, cluster_name
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.hba import compare_hba
+from outlast._internal.translate.options import setting_option
+from outlast._internal.translate.postgres import take_parameters, take_version
+from outlast._internal.translate.synchronous import take_standby_names, take_sync
+from outlast._internal.translate.topology import compare_placement
 
 PARAMETERS: Final = (
     *("fsync", "full_page_writes", "wal_level", "wal_log_hints", "wal_writer_delay", "commit_delay"),

@@ -20,26 +20,32 @@ from typing import Final
 import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.clock import now_ns
-from outlast.errors import ClusterError, HostError
-from outlast.files import write_atomic
-from outlast.history.history import Said
-from outlast.hosts.attached import remote_agent
-from outlast.hosts.attached._python import start_with_python
-from outlast.hosts.attached.transport import ANSWER_TIMEOUT_S, DOCKER, SSH, CarriedAgent, MachineAccess
-from outlast.hosts.attached.tunnel import Tunnel
-from outlast.hosts.base import ProcessInfo
-from outlast.plugins.attached.spec import LOCAL, AttachedSpec
-from outlast.plugins.postgres.servers.dsn import TCP_USER_TIMEOUT_MS, per_host
-from outlast.plugins.postgres.servers.remote_probe import is_local, one_line
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.plugins.postgres.servers.views import fetch_within
-from outlast.systems.base import HasServers
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled, unscaled
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.base.timeout_scaling import scaled, unscaled
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.lab.hosts.attached import remote_agent
+from outlast._internal.lab.hosts.attached.python import start_with_python
+from outlast._internal.lab.hosts.attached.transport import (
+    ANSWER_TIMEOUT_S,
+    DOCKER,
+    SSH,
+    CarriedAgent,
+    MachineAccess,
+)
+from outlast._internal.lab.hosts.attached.tunnel import Tunnel
+from outlast._internal.lab.hosts.base import ProcessInfo
+from outlast._internal.lab.interfaces.base import HasServers
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.attached.spec import LOCAL, AttachedSpec
+from outlast._internal.postgres.servers.dsn import TCP_USER_TIMEOUT_MS, per_host
+from outlast._internal.postgres.servers.remote_probe import is_local, one_line
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.postgres.servers.views import fetch_within
+from outlast._internal.results.history.history import Said
 
-_LOG: Final = logging.getLogger(__name__)
+_LOG: Final = logging.getLogger("outlast.plugins.attached.machines")
 
 HERE: Final = "this machine"
 """The name for the machine that runs Outlast. The hooks (the user's own commands for faults) run there too.

@@ -13,14 +13,14 @@ from typing import Final
 
 import psycopg
 
-from outlast.errors import ClusterError
-from outlast.plugins.attached.managers import ATTACHMENTS, Discovered
-from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers.remote_probe import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, is_local
-from outlast.plugins.postgres.servers.views import fetch_within
-from outlast.systems.base import NodeView
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.interfaces.base import NodeView
+from outlast._internal.places.attached.managers import ATTACHMENTS, Discovered
+from outlast._internal.postgres.servers.any_encoding import open_connection
+from outlast._internal.postgres.servers.remote_probe import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, is_local
+from outlast._internal.postgres.servers.views import fetch_within
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.attached.manager_search")
 
 
 async def ask_host(address: str, found: Discovered) -> None:

@@ -12,14 +12,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
 
-from outlast.plugins.attached.api_tls import ApiTls
-from outlast.registry import Registry
+from outlast._internal.base.registry import Registry
+from outlast._internal.places.attached.api_tls import ApiTls
 
 if TYPE_CHECKING:
-    from outlast.plugins.attached.identity import ServerIdentity
-    from outlast.plugins.attached.live_configuration import LiveConfiguration
-    from outlast.plugins.attached.sync_mode import SyncPolicy
-    from outlast.plugins.postgres.servers.views import Connection
+    from outlast._internal.places.attached.identity import ServerIdentity
+    from outlast._internal.places.attached.live_configuration import LiveConfiguration
+    from outlast._internal.places.attached.sync_mode import SyncPolicy
+    from outlast._internal.postgres.servers.views import Connection
 
 NO_MANAGER: Final = "none"
 URL: Final = ("http://", "https://")

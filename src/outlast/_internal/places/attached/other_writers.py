@@ -7,13 +7,13 @@ from typing import Final
 
 import psycopg
 
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import ClusterError, UnavailableError
-from outlast.plugins.attached.cluster import AttachedServers
-from outlast.plugins.attached.spec import LOAD_NAME, OTHER_WRITERS
-from outlast.plugins.postgres.servers.remote_probe import LOOK_TIMEOUT_S, one_line
-from outlast.plugins.postgres.servers.views import Connection, fetch_within
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.spec import LOAD_NAME, OTHER_WRITERS
+from outlast._internal.postgres.servers.remote_probe import LOOK_TIMEOUT_S, one_line
+from outlast._internal.postgres.servers.views import Connection, fetch_within
 
 WATCH_S: Final = 5.0
 _EVERY_S: Final = 0.25

@@ -10,13 +10,13 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from outlast.plugins.attached.api_tls import ApiTls
-from outlast.registry import Registry
+from outlast._internal.base.registry import Registry
+from outlast._internal.places.attached.api_tls import ApiTls
 
 if TYPE_CHECKING:
-    from outlast.config.cluster import ClusterSpec
-    from outlast.hosts.base import Lab
-    from outlast.systems.base import Cluster
+    from outlast._internal.base.config.cluster import ClusterSpec
+    from outlast._internal.lab.hosts.base import Lab
+    from outlast._internal.lab.interfaces.base import Cluster
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,17 +7,17 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from outlast.config import DrillSpec
-from outlast.config.target_lists import split_targets
-from outlast.errors import ConfigError, UnavailableError
-from outlast.faults.process.process_signal import MANAGER, SERVER
-from outlast.history.documents import JSON
-from outlast.plugins.attached.faults.network import check_partition
-from outlast.plugins.attached.managers import NO_MANAGER
-from outlast.plugins.attached.safety_limits import limited
-from outlast.plugins.attached.spec import DCS_PROGRAMS, AttachedSpec
-from outlast.run.permanent_faults import needs_restrictions
-from outlast.run.plan import PlannedInjection, make_plan
+from outlast._internal.base.config import DrillSpec
+from outlast._internal.base.config.target_lists import split_targets
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.drill.faults.process.process_signal import MANAGER, SERVER
+from outlast._internal.drill.run.permanent_faults import needs_restrictions
+from outlast._internal.drill.run.plan import PlannedInjection, make_plan
+from outlast._internal.places.attached.faults.network import check_partition
+from outlast._internal.places.attached.managers import NO_MANAGER
+from outlast._internal.places.attached.safety_limits import limited
+from outlast._internal.places.attached.spec import DCS_PROGRAMS, AttachedSpec
 
 
 class RefusalKind(StrEnum):

@@ -8,17 +8,17 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from outlast.errors import UnavailableError
-from outlast.hosts.attached.lab import AttachedLab
-from outlast.hosts.base import Ability, Lab
-from outlast.hosts.runtimes import AdoptsClusters, LabPlan
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.hosts.attached.lab import AttachedLab
+from outlast._internal.lab.hosts.base import Ability, Lab
+from outlast._internal.lab.hosts.runtimes import AdoptsClusters, LabPlan
 
 if TYPE_CHECKING:
-    from outlast.systems.system import System
+    from outlast._internal.lab.interfaces.system import System
 
 
 class AttachedRuntime:
-    """Implements ``Runtime`` and ``AdoptsClusters`` from ``outlast.hosts.runtimes``."""
+    """Implements ``Runtime`` and ``AdoptsClusters`` from ``lab.hosts.runtimes``."""
 
     def lacks(self, ability: Ability) -> str | None:
         """Return why Outlast cannot control a host's disk, memory or clock. It never can on an attached cluster."""
@@ -42,13 +42,15 @@ class AttachedRuntime:
     def require(self, lab: Lab, act: str) -> None:
         """Raise UnavailableError unless the user has allowed the action."""
         # imported lazily: listing labs does not need pydantic
-        from outlast.plugins.attached.spec import attached
+        from outlast._internal.places.attached.spec import attached
 
         attached(lab).require(act)
 
     def system(self) -> System[Any]:
         """Return the ``System`` plugin for attached clusters."""
-        from outlast.plugins.attached.system import AttachedSystem  # imported lazily: it loads psycopg
+        from outlast._internal.places.attached.system import (
+            AttachedSystem,  # imported lazily: it loads psycopg
+        )
 
         return AttachedSystem()
 

@@ -12,29 +12,29 @@ from urllib.parse import urlencode
 
 import psycopg
 
-from outlast.clock import now_ns, seconds_between
-from outlast.config import DrillSpec, WorkloadSpec
-from outlast.errors import AbortedError, UnavailableError
-from outlast.faults import journal
-from outlast.history._connections import ConnectionWatch
-from outlast.history._server_names import note_servers
-from outlast.history.reading import live_counts
-from outlast.plugins.attached.cluster import AttachedServers
-from outlast.plugins.attached.load_schema import SIZE_BYTES
-from outlast.plugins.attached.spec import LOAD_NAME, LOCAL, AbortWhen, AttachedSpec
-from outlast.plugins.postgres.clients.sql_load import pinned_rate_per_s
-from outlast.plugins.postgres.servers._start_time import SERVER_START
-from outlast.plugins.postgres.servers.views import fetch_within, standby_views, within
-from outlast.plugins.postgres.workloads.sql import NeedsSuperuser, Paced
-from outlast.run.load import is_probe_name
-from outlast.run.permanent_faults import needs_restrictions
-from outlast.systems import http
-from outlast.systems.base import Cluster
-from outlast.systems.remote import require_sound_route
-from outlast.timeout_scaling import scaled
-from outlast.workloads import WORKLOADS
-from outlast.workloads._programs import RunsProgram
-from outlast.workloads.base import OwnProgram
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.config import DrillSpec, WorkloadSpec
+from outlast._internal.base.errors import AbortedError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.run.load import is_probe_name
+from outlast._internal.drill.run.permanent_faults import needs_restrictions
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.base import OwnProgram
+from outlast._internal.drill.workloads.programs import RunsProgram
+from outlast._internal.lab.interfaces import http
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.remote import require_sound_route
+from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.load_schema import SIZE_BYTES
+from outlast._internal.places.attached.spec import LOAD_NAME, LOCAL, AbortWhen, AttachedSpec
+from outlast._internal.postgres.clients.sql_load import pinned_rate_per_s
+from outlast._internal.postgres.servers.start_time import SERVER_START
+from outlast._internal.postgres.servers.views import fetch_within, standby_views, within
+from outlast._internal.postgres.workloads.sql import NeedsSuperuser, Paced
+from outlast._internal.results.history.connections import ConnectionWatch
+from outlast._internal.results.history.reading import live_counts
+from outlast._internal.results.history.server_names import note_servers
 
 EVERY_S: Final = 1.0
 LOOK_TIMEOUT_S: Final = 3.0

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 
-from outlast.plugins.attached.managers import ListedMember
-from outlast.plugins.attached.spec import as_name
+from outlast._internal.places.attached.managers import ListedMember
+from outlast._internal.places.attached.spec import as_name
 
 
 def scopes_of(members: Sequence[ListedMember]) -> list[str]:

@@ -20,24 +20,31 @@ from typing import Final, Protocol, runtime_checkable
 import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.clusters.lookup import write_spec
-from outlast.config import WorkloadSpec
-from outlast.config.serialise import to_document
-from outlast.errors import ClusterError, ConfigError, OutlastError, UnavailableError
-from outlast.files import exclusive_lock, write_atomic
-from outlast.plugins.attached import load_schema
-from outlast.plugins.attached.cluster import IN_SCHEMA, AttachedServers
-from outlast.plugins.attached.spec import ATTACHED_NAME, LOAD_NAME, LOCAL, NO_PASSWORD, AttachedSpec, attached
-from outlast.plugins.attached.sync_mode import UNKNOWN
-from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers.dsn import SERVER_ADDRESS
-from outlast.plugins.postgres.servers.remote_probe import one_line
-from outlast.plugins.postgres.servers.restricted_functions import find_refused, missing_figures
-from outlast.plugins.postgres.servers.views import Connection, fetch_within, standby_views, within
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import WorkloadSpec
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.errors import ClusterError, ConfigError, OutlastError, UnavailableError
+from outlast._internal.base.files import exclusive_lock, write_atomic
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.clusters.lookup import write_spec
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.attached import load_schema
+from outlast._internal.places.attached.cluster import IN_SCHEMA, AttachedServers
+from outlast._internal.places.attached.spec import (
+    ATTACHED_NAME,
+    LOAD_NAME,
+    LOCAL,
+    NO_PASSWORD,
+    AttachedSpec,
+    attached,
+)
+from outlast._internal.places.attached.sync_mode import UNKNOWN
+from outlast._internal.postgres.servers.any_encoding import open_connection
+from outlast._internal.postgres.servers.dsn import SERVER_ADDRESS
+from outlast._internal.postgres.servers.remote_probe import one_line
+from outlast._internal.postgres.servers.restricted_functions import find_refused, missing_figures
+from outlast._internal.postgres.servers.views import Connection, fetch_within, standby_views, within
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.attached.session")
 
 SQL_TIMEOUT_S: Final = 15.0
 _CLEAN_UP_WAIT_S: Final = 60.0

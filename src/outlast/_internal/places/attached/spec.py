@@ -15,9 +15,9 @@ from typing import Annotated, ClassVar, Final, Literal
 from pydantic import BeforeValidator, Field, PlainSerializer, PlainValidator, model_validator
 from pydantic.dataclasses import dataclass
 
-from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec, Sync
-from outlast.config.document import Document, did_you_mean, kind_of, read_document
-from outlast.config.fields import (
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, ServiceSpec, Sync
+from outlast._internal.base.config.document import Document, did_you_mean, kind_of, read_document
+from outlast._internal.base.config.fields import (
     STRICT,
     Address,
     DurationS,
@@ -31,20 +31,20 @@ from outlast.config.fields import (
     problem,
     whole,
 )
-from outlast.config.validate import settings_of, validate
-from outlast.errors import ConfigError, UnavailableError
-from outlast.hosts.attached.transport import SSH, MachineAccess
-from outlast.hosts.base import Lab
-from outlast.plugins.attached._ssh.secrets import HostSecrets, host_secrets
-from outlast.plugins.attached.api_tls import ApiTls
-from outlast.plugins.attached.managers import (
+from outlast._internal.base.config.validate import settings_of, validate
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.lab.hosts.attached.transport import SSH, MachineAccess
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.places.attached.api_tls import ApiTls
+from outlast._internal.places.attached.managers import (
     ATTACHMENTS,
     NO_MANAGER,
     UNKNOWN_OUTAGE_S,
     ManagerAccess,
     SwitchoverAttachment,
 )
-from outlast.plugins.attached.platforms import PLATFORMS
+from outlast._internal.places.attached.platforms import PLATFORMS
+from outlast._internal.places.attached.ssh.secrets import HostSecrets, host_secrets
 
 ATTACHED: Final = "attached"
 """The name of both the ``system`` and the runtime (the kind of lab) that attached clusters use."""
@@ -284,7 +284,7 @@ class AttachedNode:
     Attributes:
         host: The address at which this machine reaches the server, together with ``port``.
         api: The URL of the cluster manager's REST API on this node, or "".
-        via: How to run commands on the node's machine. See hosts/attached/transport.py.
+        via: How to run commands on the node's machine. See lab/hosts/attached/transport.py.
         address: The address at which the other nodes reach the server, if Outlast connects to a different one.
     """
 
@@ -301,7 +301,7 @@ class AttachedHost:
     """A machine of the cluster. A node's machine has the node's name.
 
     Attributes:
-        via: How to run commands on the machine. See hosts/attached/transport.py.
+        via: How to run commands on the machine. See lab/hosts/attached/transport.py.
         address: The address at which the other machines reach this one.
         units: The systemd unit of each program on the machine, such as ``{patroni: patroni@15-main}``. The unit is ""
             for a program without its own unit, such as a PostgreSQL that Patroni starts.

@@ -11,10 +11,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, Literal, Protocol, runtime_checkable
 
-from outlast.config.cluster import Sync
-from outlast.plugins.postgres.servers._standby_names import standby_names
-from outlast.plugins.postgres.servers.failover_cost import WAITING
-from outlast.plugins.postgres.servers.remote_probe import ServerSighting
+from outlast._internal.base.config.cluster import Sync
+from outlast._internal.deployment.formats.standby_names import standby_names
+from outlast._internal.postgres.servers.failover_cost import WAITING
+from outlast._internal.postgres.servers.remote_probe import ServerSighting
 
 UNKNOWN: Final = "unknown"
 

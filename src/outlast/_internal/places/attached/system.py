@@ -5,15 +5,15 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 
-from outlast.clusters import lookup
-from outlast.config.cluster import ClusterSpec
-from outlast.hosts.base import Lab
-from outlast.plugins.attached._containers import RECORD
-from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
-from outlast.plugins.attached.spec import ATTACHED, attached
-from outlast.systems.base import Progress
-from outlast.systems.registry import system, unknown_system
-from outlast.systems.system import System
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces.base import Progress
+from outlast._internal.lab.interfaces.registry import system, unknown_system
+from outlast._internal.lab.interfaces.system import System
+from outlast._internal.places.attached.containers import RECORD
+from outlast._internal.places.attached.guarded import AttachedCluster, attached_cluster
+from outlast._internal.places.attached.spec import ATTACHED, attached
 
 
 class AttachedSystem(System[AttachedCluster]):
@@ -26,7 +26,7 @@ class AttachedSystem(System[AttachedCluster]):
 
     async def reported_versions(self, cluster: AttachedCluster) -> Mapping[str, str]:
         """Return the servers' version, and those of the hosts' other programs if they are known."""
-        from outlast.plugins.postgres.builds.running_version import running_version
+        from outlast._internal.postgres.builds.running_version import running_version
 
         return {**cluster.host_versions, **await running_version(cluster)}
 
@@ -34,7 +34,7 @@ class AttachedSystem(System[AttachedCluster]):
         """Return the attached cluster whose details are stored in the lab's directory."""
         if (lab.folder / RECORD).exists():
             # imported lazily: it loads the faults and Docker's client
-            from outlast.plugins.attached._containers.cluster import ScratchCluster
+            from outlast._internal.places.attached.containers.cluster import ScratchCluster
 
             return ScratchCluster(lab, spec, attached(lab))
         return attached_cluster(lab, spec, attached(lab))

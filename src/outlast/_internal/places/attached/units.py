@@ -7,10 +7,10 @@ import base64
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.hosts.attached.remote_agent import Step
-from outlast.plugins.attached.machines import Machines
-from outlast.plugins.attached.spec import DCS_PROGRAMS, AttachedSpec
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.hosts.attached.remote_agent import Step
+from outlast._internal.places.attached.machines import Machines
+from outlast._internal.places.attached.spec import DCS_PROGRAMS, AttachedSpec
 
 _BOOT_TARGET: Final = "multi-user.target"
 

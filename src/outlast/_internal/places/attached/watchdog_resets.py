@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.faults.process.process_signal import MANAGER, SERVER
-from outlast.history.documents import JSON
-from outlast.plugins.attached.cluster import AttachedServers
+from outlast._internal.base.documents import JSON
+from outlast._internal.drill.faults.process.process_signal import MANAGER, SERVER
+from outlast._internal.places.attached.cluster import AttachedServers
 
 _SIGNAL_FAULTS: Final = ("process_kill", "process_pause", "host_frozen", "host_power_off")
 

@@ -12,42 +12,42 @@ from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlsplit
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.history._rule_settings import RULE_SETTINGS
-from outlast.hosts.base import Lab
-from outlast.plugins.attached.guarded import AttachedCluster, ManagedCluster
-from outlast.plugins.attached.spec import AttachedNode
-from outlast.plugins.kubernetes import rbac
-from outlast.plugins.kubernetes._cloudnative.section import SYSTEM as CLOUDNATIVE
-from outlast.plugins.kubernetes.ephemeral import USES, EphemeralAgents
-from outlast.plugins.kubernetes.fault_table import FAULTS
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.link import LOOPBACK, TICK_S, Destination, LinkSettings, link_of
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.pod_witness import PodWitness, renamed_pods
-from outlast.plugins.kubernetes.run_watch import WATCHES, RunWatch
-from outlast.plugins.kubernetes.secret_passfile import SecretPassfile, variable_passfile
-from outlast.plugins.kubernetes.spec import KubernetesSpec
-from outlast.systems.on_demand import on_demand
-from outlast.systems.remote import CollectedLogs
-from outlast.systems.wait import stop_polling
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces.on_demand import on_demand
+from outlast._internal.lab.interfaces.remote import CollectedLogs
+from outlast._internal.lab.interfaces.wait import stop_polling
+from outlast._internal.places.attached.guarded import AttachedCluster, ManagedCluster
+from outlast._internal.places.attached.spec import AttachedNode
+from outlast._internal.places.kubernetes import rbac
+from outlast._internal.places.kubernetes.cloudnative.section import SYSTEM as CLOUDNATIVE
+from outlast._internal.places.kubernetes.ephemeral import USES, EphemeralAgents
+from outlast._internal.places.kubernetes.fault_table import FAULTS
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.link import LOOPBACK, TICK_S, Destination, LinkSettings, link_of
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.pod_witness import PodWitness, renamed_pods
+from outlast._internal.places.kubernetes.run_watch import WATCHES, RunWatch
+from outlast._internal.places.kubernetes.secret_passfile import SecretPassfile, variable_passfile
+from outlast._internal.places.kubernetes.spec import KubernetesSpec
+from outlast._internal.results.history.rule_settings import RULE_SETTINGS
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from pathlib import Path
 
-    from outlast.clusters.diagnosis import Diagnosis
-    from outlast.config import DrillSpec, WorkloadSpec
-    from outlast.faults.base import Fault
-    from outlast.plugins.attached.managers import PrimaryManager
-    from outlast.plugins.kubernetes.relay_manifest import RelayPlan
-    from outlast.plugins.postgres.servers.remote_probe import ServerSighting
-    from outlast.systems.base import ClusterView
-    from outlast.systems.probes import ObservationSink
-    from outlast.workloads.config import WorkerConfig
+    from outlast._internal.base.config import DrillSpec, WorkloadSpec
+    from outlast._internal.drill.faults.base import Fault
+    from outlast._internal.drill.workloads.config import WorkerConfig
+    from outlast._internal.lab.clusters.diagnosis import Diagnosis
+    from outlast._internal.lab.interfaces.base import ClusterView
+    from outlast._internal.lab.interfaces.probes import ObservationSink
+    from outlast._internal.places.attached.managers import PrimaryManager
+    from outlast._internal.places.kubernetes.relay_manifest import RelayPlan
+    from outlast._internal.postgres.servers.remote_probe import ServerSighting
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.kubernetes.cluster")
 
 RUN_MAX_S: Final = 24 * 3600
 """The longest run, in seconds, unless ``limits.duration`` is set.
@@ -71,9 +71,9 @@ class KubernetesCluster(AttachedCluster):
 
     This wait does not depend on the RTO.
     """
-    _in_place_type = "outlast.plugins.kubernetes._assess.in_place:KubernetesInPlace"
+    _in_place_type = "outlast._internal.assess.kubernetes.in_place:KubernetesInPlace"
     _primary_manager = on_demand(".switchover:primary_manager")
-    _cloudnative_settings = on_demand("._cloudnative.settings:running_settings")
+    _cloudnative_settings = on_demand(".cloudnative.settings:running_settings")
     relayed_timeouts = ("connect", "query")
     _sample_s_min = 0.25
     """The shortest interval, in seconds, between samples of a server's state.
@@ -306,13 +306,13 @@ class KubernetesCluster(AttachedCluster):
         If this process dies inside the ``with`` block, the janitor drops the schema. The janitor is a helper process
         that outlives Outlast.
         """
-        from outlast.plugins.kubernetes.schema_janitor import schema_guarded
+        from outlast._internal.places.kubernetes.schema_janitor import schema_guarded
 
         return schema_guarded(self)
 
     async def remove_leftovers(self) -> list[str]:
         """Remove the cordons and pods that a dead Outlast process left behind, and return their descriptions."""
-        from outlast.plugins.kubernetes.leftovers import remove_leftovers
+        from outlast._internal.places.kubernetes.leftovers import remove_leftovers
 
         await self.reach()
         return await remove_leftovers(self.kubectl)
@@ -325,7 +325,7 @@ class KubernetesCluster(AttachedCluster):
         operator has time to fence the primary. Raises UnavailableError if the drill may not run, for example
         because it would outlast the relay pod's deadline.
         """
-        from outlast.plugins.kubernetes._fitted_drills import lengthened, lightened
+        from outlast._internal.places.kubernetes.fitted_drills import lengthened, lightened
 
         shipped = drill.shipped_keys
         if self.section.operator == "cloudnative-pg":

@@ -16,10 +16,10 @@ import sys
 from collections.abc import Mapping
 from typing import Any, Final
 
-from outlast.clock import deadline_ns, now_ns
-from outlast.errors import HostError
-from outlast.plugins.kubernetes import janitor
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast._internal.base.clock import deadline_ns, now_ns
+from outlast._internal.base.errors import HostError
+from outlast._internal.places.kubernetes import janitor
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
 
 LABEL: Final = "outlast-cordon"
 """The label on a node that Outlast has cordoned. Its value is the namespace of the database."""
@@ -57,7 +57,7 @@ async def cordon(kubectl: Kubectl, machine: str, mark: str) -> None:
             sys.executable,
             "-P",
             "-m",
-            f"{__package__}._uncordon",
+            f"{__package__}.uncordon",
             kubectl.context,
             kubectl.namespace,
             machine,

@@ -8,11 +8,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from outlast.errors import UnavailableError
-from outlast.net.base import Rule
-from outlast.net.ruleset import ANY_SERVER, pairs
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.pod import Pod
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.net.base import Rule
+from outlast._internal.lab.net.ruleset import ANY_SERVER, pairs
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.pod import Pod
 
 DCS: Final = "dcs"
 """The name that stands for the DCS in a rule. It means the API server, or all members of an external DCS."""

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
-from outlast.clusters.diagnosis import CheckState, Diagnosis
-from outlast.errors import OutlastError
-from outlast.faults.registry import fault
-from outlast.plugins.attached.checks import examine_attached
-from outlast.plugins.attached.guarded import ManagedCluster
-from outlast.plugins.attached.spec import GRANTS
-from outlast.plugins.kubernetes import rbac
-from outlast.plugins.kubernetes.ephemeral import USES, ContainerUse, container_document
-from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.pod import Pod
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
+from outlast._internal.places.attached.checks import examine_attached
+from outlast._internal.places.attached.guarded import ManagedCluster
+from outlast._internal.places.attached.spec import GRANTS
+from outlast._internal.places.kubernetes import rbac
+from outlast._internal.places.kubernetes.ephemeral import USES, ContainerUse, container_document
+from outlast._internal.places.kubernetes.kubectl import KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.pod import Pod
 
 if TYPE_CHECKING:
-    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+    from outlast._internal.places.kubernetes.cluster import KubernetesCluster
 
 _ACCESS: Final = "kubernetes"
 _NOT_PRIVILEGED: Final = "the namespace's Pod Security level is not privileged"

@@ -18,21 +18,21 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from outlast.clock import now_ns
-from outlast.errors import HostError, UnavailableError
-from outlast.hosts.attached.transport import CarriedAgent, MachineAccess
-from outlast.plugins.kubernetes import keeper
-from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.policy_probe import PolicyState
-from outlast.timeout_scaling import scaled_deadline_ns
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled_deadline_ns
+from outlast._internal.lab.hosts.attached.transport import CarriedAgent, MachineAccess
+from outlast._internal.places.kubernetes import keeper
+from outlast._internal.places.kubernetes.kubectl import KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.policy_probe import PolicyState
 
 if TYPE_CHECKING:
-    from outlast.plugins.attached.faults.steps import MachineAction
-    from outlast.plugins.kubernetes.cut_peers import PodPeers
-    from outlast.plugins.kubernetes.kubectl import Kubectl
-    from outlast.plugins.kubernetes.relay_manifest import RelayPlan
-    from outlast.plugins.kubernetes.spec import KubernetesSection
+    from outlast._internal.places.attached.faults.steps import MachineAction
+    from outlast._internal.places.kubernetes.cut_peers import PodPeers
+    from outlast._internal.places.kubernetes.kubectl import Kubectl
+    from outlast._internal.places.kubernetes.relay_manifest import RelayPlan
+    from outlast._internal.places.kubernetes.spec import KubernetesSection
 
 IDLE_S: Final = 300
 """How long a container keeps running after its last agent exits, so that the next run can reuse it."""

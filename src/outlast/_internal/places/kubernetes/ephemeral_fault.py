@@ -9,18 +9,18 @@ from collections.abc import Mapping
 from dataclasses import asdict
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.errors import HostError, UnavailableError
-from outlast.faults.base import Effect, End, Fault, Injection
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.hosts.attached.transport import SILENCE_S, CarriedAgent
-from outlast.plugins.attached.faults.steps import MachineAction, actions_of, in_words
-from outlast.plugins.kubernetes.cluster import KubernetesCluster
-from outlast.plugins.kubernetes.ephemeral import POLL_S, USES, ContainerUse, HeldFault
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.systems.base import Cluster
-from outlast.timeout_scaling import scaled_deadline_ns
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled_deadline_ns
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection
+from outlast._internal.lab.hosts.attached.transport import SILENCE_S, CarriedAgent
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.places.attached.faults.steps import MachineAction, actions_of, in_words
+from outlast._internal.places.kubernetes.cluster import KubernetesCluster
+from outlast._internal.places.kubernetes.ephemeral import POLL_S, USES, ContainerUse, HeldFault
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.results.history.history import Ending
 
 STATUS_LAG_S: Final = 4.0
 """How long the kubelet may take to report that a container has ended."""

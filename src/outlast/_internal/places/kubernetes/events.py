@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 from typing import Any, Final
 
-from outlast.history.history import Said
-from outlast.plugins._deployment.log_text import clean
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.deployment.log_text import clean
+from outlast._internal.results.history.history import Said
 
 _STANDING: Final = frozenset({"DNSConfigForming", "MissingClusterDNS"})
 """The Event reasons to ignore: warnings about a node's configuration, which the kubelet repeats at each pod sync."""

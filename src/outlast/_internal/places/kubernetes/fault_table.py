@@ -12,11 +12,13 @@ OF_CLOUDNATIVE: Final = ("operator_stop", "rolling_update")
 _ONLY_HERE: Final = ("node_drain", "pod_delete", "pod_evict", "pooler_delete", "rolling_update")
 
 FAULTS: Final[Mapping[str, str]] = {
-    **dict.fromkeys((*_ONLY_HERE, *ALLOWED_BY_NAME), "outlast.plugins.kubernetes.pod_faults:as_registered"),
-    "net_blackhole": "outlast.plugins.kubernetes.pod_cut:PodCut",
-    "net_partition": "outlast.plugins.kubernetes.policy_cut:pod_partition",
-    "process_kill": "outlast.plugins.kubernetes.pod_signal:PodSignal",
-    "process_pause": "outlast.plugins.kubernetes.pod_signal:PodSignal",
+    **dict.fromkeys(
+        (*_ONLY_HERE, *ALLOWED_BY_NAME), "outlast._internal.places.kubernetes.pod_faults:as_registered"
+    ),
+    "net_blackhole": "outlast._internal.places.kubernetes.pod_cut:PodCut",
+    "net_partition": "outlast._internal.places.kubernetes.policy_cut:pod_partition",
+    "process_kill": "outlast._internal.places.kubernetes.pod_signal:PodSignal",
+    "process_pause": "outlast._internal.places.kubernetes.pod_signal:PodSignal",
 }
 """The ``module:name`` of the factory that builds the Kubernetes version of each fault.
 

@@ -6,9 +6,9 @@ import contextlib
 from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import Any, Final
 
-from outlast.net.ruleset import ANY_SERVER
-from outlast.plugins.kubernetes.cut_peers import Server
-from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast._internal.lab.net.ruleset import ANY_SERVER
+from outlast._internal.places.kubernetes.cut_peers import Server
+from outlast._internal.places.kubernetes.kubectl import Kubectl
 
 FENCE: Final = "outlast-fence"
 OUTSIDE_LABEL: Final = "outlast/outside-fence"

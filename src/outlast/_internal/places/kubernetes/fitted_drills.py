@@ -7,11 +7,11 @@ from collections.abc import Collection
 from dataclasses import replace
 from typing import Final
 
-from outlast.config import ClientsSpec, DrillSpec, load_drill
-from outlast.errors import UnavailableError
-from outlast.plugins.kubernetes.operators.cloudnative import _outage_s
+from outlast._internal.base.config import ClientsSpec, DrillSpec, load_drill
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.places.kubernetes.operators.cloudnative import _outage_s
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.kubernetes")
 
 RATE_PER_S_MAX: Final = 40.0
 """The cap on a built-in drill's write rate on Kubernetes.

@@ -25,9 +25,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.errors import HostError
-from outlast.hosts.state import state_folder
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.state import state_folder
 
 LOG_NAME: Final = "janitor.log"
 """The file, in Outlast's state directory, in which the cleanup process logs what it undid and failed to undo."""

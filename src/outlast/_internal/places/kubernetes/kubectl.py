@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any, Final
 
-from outlast.errors import UnavailableError
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
 
 TIMEOUT_S: Final = 15.0
 MESSAGE_CHARS_MAX: Final = 400

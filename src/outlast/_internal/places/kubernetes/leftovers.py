@@ -9,10 +9,10 @@ import asyncio
 import contextlib
 from typing import Final
 
-from outlast.plugins.kubernetes._own_pods import own_pods
-from outlast.plugins.kubernetes.cordon import uncordon_abandoned
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.cordon import uncordon_abandoned
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.own_pods import own_pods
+from outlast._internal.places.kubernetes.pod import Pod
 
 UNUSED_S: Final = 8
 """The seconds for which one of Outlast's pods must be idle to count as abandoned.

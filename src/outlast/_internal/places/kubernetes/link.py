@@ -21,16 +21,16 @@ from dataclasses import dataclass
 from functools import cache, partial
 from typing import Any, Final, Literal, TypeVar
 
-from outlast.clock import now_ns
-from outlast.errors import UnavailableError
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.pod_watch import PodWatch
-from outlast.plugins.kubernetes.relay_manifest import RelayPlan
-from outlast.plugins.kubernetes.relay_pod import RelayPod, delete_ended_relays
-from outlast.plugins.kubernetes.secret_passfile import SecretPassfile
-from outlast.plugins.kubernetes.service_address import service_address
-from outlast.plugins.postgres.servers.dsn import TCP_USER_TIMEOUT_MS
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.pod_watch import PodWatch
+from outlast._internal.places.kubernetes.relay_manifest import RelayPlan
+from outlast._internal.places.kubernetes.relay_pod import RelayPod, delete_ended_relays
+from outlast._internal.places.kubernetes.secret_passfile import SecretPassfile
+from outlast._internal.places.kubernetes.service_address import service_address
+from outlast._internal.postgres.servers.dsn import TCP_USER_TIMEOUT_MS
 
 LOOPBACK: Final = "127.0.0.1"
 IDLE_S: Final = 30.0

@@ -9,10 +9,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
-from outlast.plugins._deployment.log_text import clean, message_of
-from outlast.plugins.kubernetes.events import time_ns
-from outlast.run.node_logs import end_of
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.deployment.log_text import clean, message_of
+from outlast._internal.drill.run.node_logs import end_of
+from outlast._internal.places.kubernetes.events import time_ns
 
 FILE_BYTES_MAX: Final = 8 << 20
 """The size limit of the file. When the file grows beyond it, only the end is kept."""

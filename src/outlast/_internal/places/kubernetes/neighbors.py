@@ -9,10 +9,10 @@ import json
 from collections import defaultdict
 from collections.abc import Collection
 
-from outlast.plugins.kubernetes.discovery.pod_groups import _groups, _lasting_pods
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.pod_removal import _RefusedError
+from outlast._internal.places.kubernetes.discovery.pod_groups import _groups, _lasting_pods
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.pod_removal import _RefusedError
 
 
 async def check_neighbors(

@@ -8,12 +8,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from outlast.errors import UnavailableError
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.operators.base import dig
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import unscaled
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import unscaled
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.operators.base import dig
+from outlast._internal.places.kubernetes.pod import Pod
 
 CLUSTERS: Final = "clusters.postgresql.cnpg.io"
 _SELECTOR: Final = "app.kubernetes.io/name=cloudnative-pg,!cnpg.io/cluster"

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.relay_manifest import RELAY_LABEL
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.relay_manifest import RELAY_LABEL
 
 _OWN_NAMES: Final = (f"{RELAY_LABEL}-", "outlast-probe-")
 """The name prefixes of Outlast's pods.

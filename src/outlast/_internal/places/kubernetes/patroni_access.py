@@ -9,12 +9,12 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.errors import ConfigError, UnavailableError
-from outlast.hosts.agent import syscalls
-from outlast.plugins.attached.api_tls import CA_OPTION, ApiTls
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.variables import Variables, read_variables
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.lab.hosts.agent import syscalls
+from outlast._internal.places.attached.api_tls import CA_OPTION, ApiTls
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.variables import Variables, read_variables
 
 _WANTED: Final = r"(PATRONI_CTL|PATRONI_RESTAPI|SSL_RESTAPI)_.*"
 _OWN_CA: Final = ("PATRONI_RESTAPI_CAFILE", "SSL_RESTAPI_CA_FILE")

@@ -5,14 +5,14 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING
 
-from outlast.errors import UnavailableError
-from outlast.plugins.attached.platforms import Platform, PlatformRequest
-from outlast.plugins.kubernetes.spec import KubernetesSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.places.attached.platforms import Platform, PlatformRequest
+from outlast._internal.places.kubernetes.spec import KubernetesSpec
 
 if TYPE_CHECKING:
-    from outlast.config.cluster import ClusterSpec
-    from outlast.hosts.base import Lab
-    from outlast.plugins.attached.guarded import AttachedCluster
+    from outlast._internal.base.config.cluster import ClusterSpec
+    from outlast._internal.lab.hosts.base import Lab
+    from outlast._internal.places.attached.guarded import AttachedCluster
 
 
 class KubernetesPlatform(Platform):
@@ -24,7 +24,9 @@ class KubernetesPlatform(Platform):
 
     async def discover(self, request: PlatformRequest) -> KubernetesSpec:
         """Discover the cluster that a ``k8s://NAMESPACE/CLUSTER`` URL names."""
-        from outlast.plugins.kubernetes.discovery.cluster_file import locate  # lazy: only attach needs it
+        from outlast._internal.places.kubernetes.discovery.cluster_file import (
+            locate,  # lazy: only attach needs it
+        )
 
         _require_linux()
         return await locate(request)
@@ -32,8 +34,8 @@ class KubernetesPlatform(Platform):
     def cluster(self, lab: Lab, spec: ClusterSpec, attached: KubernetesSpec) -> AttachedCluster:
         """Return the cluster. Kubernetes is not contacted until the cluster is used."""
         # Imported lazily, because reading a cluster file must not load the database driver.
-        from outlast.plugins.kubernetes.cluster import KubernetesCluster, ManagedKubernetesCluster
-        from outlast.plugins.kubernetes.switchover import primary_manager
+        from outlast._internal.places.kubernetes.cluster import KubernetesCluster, ManagedKubernetesCluster
+        from outlast._internal.places.kubernetes.switchover import primary_manager
 
         _require_linux()
         cluster = KubernetesCluster(lab, spec, attached)

@@ -8,26 +8,38 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from outlast.errors import HostError, OutlastError, UnavailableError
-from outlast.faults.base import Effect, Injection
-from outlast.history.documents import JSON
-from outlast.hosts.attached.transport import CarriedAgent
-from outlast.net.base import Packets
-from outlast.net.netlink import encode_batch
-from outlast.net.ruleset import cut_table
-from outlast.plugins.attached.faults.network import KNOCK_S, answering, cut_rules, streaming_addresses
-from outlast.plugins.attached.faults.steps import MachineAction
-from outlast.plugins.kubernetes._operator import operator_pods
-from outlast.plugins.kubernetes.cut_peers import API_SERVER, DCS, PodLink, PodPeers, api_endpoints, is_ipv4
-from outlast.plugins.kubernetes.ephemeral import POLL_S, HeldFault
-from outlast.plugins.kubernetes.ephemeral_fault import EphemeralFault
-from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.operators.base import dig
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.systems.base import Cluster
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError, OutlastError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.faults.base import Effect, Injection
+from outlast._internal.lab.hosts.attached.transport import CarriedAgent
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.net.base import Packets
+from outlast._internal.lab.net.netlink import encode_batch
+from outlast._internal.lab.net.ruleset import cut_table
+from outlast._internal.places.attached.faults.network import (
+    KNOCK_S,
+    answering,
+    cut_rules,
+    streaming_addresses,
+)
+from outlast._internal.places.attached.faults.steps import MachineAction
+from outlast._internal.places.kubernetes.cut_peers import (
+    API_SERVER,
+    DCS,
+    PodLink,
+    PodPeers,
+    api_endpoints,
+    is_ipv4,
+)
+from outlast._internal.places.kubernetes.ephemeral import POLL_S, HeldFault
+from outlast._internal.places.kubernetes.ephemeral_fault import EphemeralFault
+from outlast._internal.places.kubernetes.kubectl import KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.operator import operator_pods
+from outlast._internal.places.kubernetes.operators.base import dig
+from outlast._internal.places.kubernetes.pod import Pod
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.kubernetes.pod_cut")
 
 _API_SERVICE: Final = (
     "import os;print(os.environ['KUBERNETES_SERVICE_HOST'],os.environ['KUBERNETES_SERVICE_PORT'])"

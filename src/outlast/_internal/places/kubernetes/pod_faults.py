@@ -14,16 +14,17 @@ from dataclasses import asdict, replace
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from outlast.errors import ClusterError, HostError
-from outlast.faults.base import Effect, End, Fault, Injection, Param, flag, number
-from outlast.faults.targets import resolve
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.plugins.kubernetes import cordon
-from outlast.plugins.kubernetes._faults.base import KubernetesFault, in_kubernetes
-from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.pod_removal import (
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, Param, flag, number
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.kubernetes import cordon
+from outlast._internal.places.kubernetes.faults.base import KubernetesFault, in_kubernetes
+from outlast._internal.places.kubernetes.kubectl import KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.pod_removal import (
     BudgetError,
     Victim,
     _RefusedError,
@@ -31,12 +32,11 @@ from outlast.plugins.kubernetes.pod_removal import (
     evict,
     removal_evidence,
 )
-from outlast.plugins.kubernetes.variables import stated_variables
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for
+from outlast._internal.places.kubernetes.variables import stated_variables
+from outlast._internal.results.history.history import Ending
 
 if TYPE_CHECKING:
-    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+    from outlast._internal.places.kubernetes.cluster import KubernetesCluster
 
 GRACE_MAX_S: Final = 120.0
 """The wait for a pod's server to stop counts at most this much of the pod's grace period."""
@@ -261,7 +261,7 @@ class NodeDrain(PodEvict):
         self, cluster: KubernetesCluster, victims: Sequence[Victim], params: Mapping[str, JSON]
     ) -> list[str]:
         # Imported lazily, because listing the faults does not need the discovery code.
-        from outlast.plugins.kubernetes._neighbors import check_neighbors
+        from outlast._internal.places.kubernetes.neighbors import check_neighbors
 
         steps, own_uids = [], {victim.uid for victim in victims}
         for machine in _machines(victims):

@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Final
 
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure, stop
-from outlast.plugins.kubernetes.log_file import PodLogFile
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure, stop
+from outlast._internal.places.kubernetes.log_file import PodLogFile
+from outlast._internal.places.kubernetes.pod import Pod
 
 RETRY_S: Final = 3.0
 CHUNK_BYTES: Final = 1 << 16

@@ -12,14 +12,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
-from outlast.clock import deadline_ns, now_ns
-from outlast.errors import HostError, UnavailableError
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import deadline_ns, now_ns
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.pod import Pod
 
 if TYPE_CHECKING:
-    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+    from outlast._internal.places.kubernetes.cluster import KubernetesCluster
 
 EVICT_AGAIN_S: Final = 5.0
 """The seconds between eviction attempts, the same as in ``kubectl drain``.
@@ -145,7 +145,7 @@ async def removal_evidence(cluster: KubernetesCluster, victim: Victim) -> tuple[
 async def _refuses_connections(cluster: KubernetesCluster, victim: Victim) -> bool:
     """Probe the terminating pod's last address, which the cluster's normal connections no longer use."""
     # Imported here, because listing the faults must not load the database driver.
-    from outlast.plugins.kubernetes.link import LOOPBACK, Destination
+    from outlast._internal.places.kubernetes.link import LOOPBACK, Destination
 
     attached = cluster.attached
     destination = Destination("terminating pod", victim.pod, attached.node(victim.node).port)

@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import ConfigError, HostError, UnavailableError
-from outlast.faults.base import Effect, End, Injection
-from outlast.faults.process.process_signal import MANAGER, SERVER
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.hosts.attached.transport import CarriedAgent
-from outlast.plugins.attached.faults.steps import MachineAction
-from outlast.plugins.kubernetes.ephemeral import HeldFault
-from outlast.plugins.kubernetes.ephemeral_fault import EphemeralFault
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HostError, UnavailableError
+from outlast._internal.drill.faults.base import Effect, End, Injection
+from outlast._internal.drill.faults.process.process_signal import MANAGER, SERVER
+from outlast._internal.lab.hosts.attached.transport import CarriedAgent
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.places.attached.faults.steps import MachineAction
+from outlast._internal.places.kubernetes.ephemeral import HeldFault
+from outlast._internal.places.kubernetes.ephemeral_fault import EphemeralFault
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.results.history.history import Ending
 
 POSTGRES: Final = "postgres"
 _INSTANCE_MANAGER: Final = "manager"

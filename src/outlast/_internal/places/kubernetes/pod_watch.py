@@ -8,8 +8,8 @@ from collections.abc import Callable, Mapping
 from typing import Final
 from urllib.parse import urlencode
 
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure, stop
-from outlast.plugins.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure, stop
+from outlast._internal.places.kubernetes.pod import Pod
 
 RETRY_S: Final = 1.0
 _REFUSALS: Final = (KubectlFailure.FORBIDDEN, KubectlFailure.UNAUTHORIZED)

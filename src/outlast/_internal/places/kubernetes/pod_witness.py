@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from outlast.errors import HostError
-from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
-from outlast.plugins.kubernetes._own_pods import is_own_pod
-from outlast.plugins.kubernetes.kubectl import KubectlError
-from outlast.plugins.kubernetes.operators.base import owner_of
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.pod_watch import PodWatch
-from outlast.plugins.kubernetes.spec import KubernetesSpec
+from outlast._internal.base.errors import HostError
+from outlast._internal.places.attached.identity import ServerIdentity, WrongTargetError
+from outlast._internal.places.kubernetes.kubectl import KubectlError
+from outlast._internal.places.kubernetes.operators.base import owner_of
+from outlast._internal.places.kubernetes.own_pods import is_own_pod
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.pod_watch import PodWatch
+from outlast._internal.places.kubernetes.spec import KubernetesSpec
 
 
 class PodWitness:

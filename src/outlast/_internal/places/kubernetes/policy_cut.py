@@ -9,21 +9,23 @@ import secrets
 from collections.abc import Mapping
 from typing import Any, Final
 
-from outlast.clock import now_ns
-from outlast.errors import HostError, UnavailableError
-from outlast.faults.base import Effect, Fault, Injection
-from outlast.history.documents import JSON
-from outlast.hosts.attached.transport import CarriedAgent, MachineAccess
-from outlast.plugins.attached.faults.network import KNOCK_S, answering
-from outlast.plugins.kubernetes import janitor
-from outlast.plugins.kubernetes._fence import other_policies
-from outlast.plugins.kubernetes.cluster import KubernetesCluster
-from outlast.plugins.kubernetes.cut_peers import api_endpoints
-from outlast.plugins.kubernetes.ephemeral import START_TIMEOUT_S, ContainerUse
-from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.pod_cut import PodCut
-from outlast.plugins.kubernetes.policy_probe import (
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.drill.faults.base import Effect, Fault, Injection
+from outlast._internal.lab.hosts.attached.transport import CarriedAgent, MachineAccess
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.places.attached.faults.network import KNOCK_S, answering
+from outlast._internal.places.kubernetes import janitor
+from outlast._internal.places.kubernetes.cluster import KubernetesCluster
+from outlast._internal.places.kubernetes.cut_peers import api_endpoints
+from outlast._internal.places.kubernetes.ephemeral import START_TIMEOUT_S, ContainerUse
+from outlast._internal.places.kubernetes.fence import other_policies
+from outlast._internal.places.kubernetes.kubectl import KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.pod_cut import PodCut
+from outlast._internal.places.kubernetes.policy_probe import (
     ECHO_SERVER,
     ENFORCE_S,
     PROBE_LABEL,
@@ -31,9 +33,7 @@ from outlast.plugins.kubernetes.policy_probe import (
     cuts_open_connections,
     policy_document,
 )
-from outlast.plugins.kubernetes.relay_manifest import relay_manifest
-from outlast.systems.base import Cluster
-from outlast.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.places.kubernetes.relay_manifest import relay_manifest
 
 _NO_ACCESS: Final = (KubectlFailure.UNREACHABLE, KubectlFailure.UNAUTHORIZED)
 

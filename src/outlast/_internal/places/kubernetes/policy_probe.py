@@ -13,13 +13,13 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from outlast.errors import HostError
-from outlast.hosts.attached.transport import CarriedAgent
-from outlast.plugins.kubernetes import janitor
-from outlast.plugins.kubernetes._fence import ECHO_PORT, FENCE, replacing_fence
-from outlast.plugins.kubernetes.kubectl import TIMEOUT_S, Kubectl, stop
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.attached.transport import CarriedAgent
+from outlast._internal.places.kubernetes import janitor
+from outlast._internal.places.kubernetes.fence import ECHO_PORT, FENCE, replacing_fence
+from outlast._internal.places.kubernetes.kubectl import TIMEOUT_S, Kubectl, stop
+from outlast._internal.places.kubernetes.pod import Pod
 
 PROBE_LABEL: Final = "outlast/policy-probe"
 """The label of the probe's pods. Every policy that Outlast creates blocks pods with this label."""

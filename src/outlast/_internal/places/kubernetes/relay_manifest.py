@@ -10,7 +10,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from outlast.plugins.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.pod import Pod
 
 RELAY_LABEL: Final = "outlast-relay"
 PUBLIC_IMAGE: Final = "docker.io/library/python:3.13-alpine"

@@ -13,24 +13,24 @@ import subprocess
 from dataclasses import replace
 from typing import Final
 
-from outlast.errors import HostError, UnavailableError
-from outlast.hosts.attached._start_errors import NoRelayError
-from outlast.hosts.attached.transport import MachineAccess
-from outlast.hosts.attached.tunnel import Tunnel
-from outlast.plugins.kubernetes._own_pods import own_pods
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.pod_watch import PodWatch
-from outlast.plugins.kubernetes.relay_manifest import (
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.attached.start_errors import NoRelayError
+from outlast._internal.lab.hosts.attached.transport import MachineAccess
+from outlast._internal.lab.hosts.attached.tunnel import Tunnel
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.own_pods import own_pods
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.pod_watch import PodWatch
+from outlast._internal.places.kubernetes.relay_manifest import (
     OLD_PYTHON_EXIT,
     PUBLIC_IMAGE,
     RELAY_LABEL,
     RelayPlan,
     relay_manifest,
 )
-from outlast.timeout_scaling import scaled
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.kubernetes.relay_pod")
 
 START_TIMEOUT_S: Final = 45.0
 PULL_PATIENCE_S: Final = 5.0

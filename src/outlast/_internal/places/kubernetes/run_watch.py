@@ -13,22 +13,22 @@ from typing import Final, Protocol
 
 import psycopg
 
-from outlast.clock import now_ns
-from outlast.errors import OutlastError
-from outlast.files import write_atomic
-from outlast.hosts.base import Lab
-from outlast.plugins.kubernetes._cloudnative.section import SYSTEM as CLOUDNATIVE
-from outlast.plugins.kubernetes.events import events_since
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.log_file import PodLogFile
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.pod_logs import PodLogs
-from outlast.plugins.kubernetes.spec import KubernetesSection, KubernetesSpec
-from outlast.plugins.postgres.servers.views import Connection, fetch_within
-from outlast.systems._supervisor import lab_task
-from outlast.systems.remote import CollectedLogs
-from outlast.timeout_scaling import scaled
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces.remote import CollectedLogs
+from outlast._internal.lab.interfaces.supervisor import lab_task
+from outlast._internal.places.kubernetes.cloudnative.section import SYSTEM as CLOUDNATIVE
+from outlast._internal.places.kubernetes.events import events_since
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.log_file import PodLogFile
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.pod_logs import PodLogs
+from outlast._internal.places.kubernetes.spec import KubernetesSection, KubernetesSpec
+from outlast._internal.postgres.servers.views import Connection, fetch_within
 
 EVERY_S: Final = 0.2
 CLOCK_TIMEOUT_S: Final = 2.0

@@ -11,13 +11,13 @@ import sys
 from collections.abc import AsyncIterator
 from typing import Final
 
-from outlast.clusters import lookup
-from outlast.errors import OutlastError
-from outlast.plugins.attached.cluster import AttachedServers
-from outlast.plugins.attached.session import SCHEMA_NOTE, remove_schema, reserved
-from outlast.plugins.attached.spec import LOAD_NAME
-from outlast.plugins.kubernetes import janitor
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.session import SCHEMA_NOTE, remove_schema, reserved
+from outlast._internal.places.attached.spec import LOAD_NAME
+from outlast._internal.places.kubernetes import janitor
 
 PRIMARY_WAIT_S: Final = 60.0
 """How long one attempt to drop the schema waits for a primary. Failed attempts are retried, to outlast a failover."""
@@ -33,7 +33,7 @@ async def schema_guarded(cluster: AttachedServers) -> AsyncIterator[None]:
     """
     undo = janitor.register(
         f"drop the schema {LOAD_NAME} of {cluster.lab.name}",
-        [sys.executable, "-P", "-m", "outlast.plugins.kubernetes.schema_janitor", cluster.lab.name],
+        [sys.executable, "-P", "-m", "outlast._internal.places.kubernetes.schema_janitor", cluster.lab.name],
         timeout_s=scaled(ATTEMPT_S),
     )
     try:

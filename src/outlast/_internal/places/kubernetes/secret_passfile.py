@@ -7,12 +7,12 @@ import os
 import re
 from functools import cache, cached_property
 
-from outlast.errors import UnavailableError
-from outlast.hosts.agent import syscalls
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.spec import KubernetesSection
-from outlast.plugins.kubernetes.variables import read_variables
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.hosts.agent import syscalls
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.spec import KubernetesSection
+from outlast._internal.places.kubernetes.variables import read_variables
 
 
 class SecretPassfile:

@@ -7,11 +7,11 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.errors import ClusterError
-from outlast.plugins.kubernetes.discovery._container import choose_container
-from outlast.plugins.kubernetes.discovery.pod_groups import find_group
-from outlast.plugins.kubernetes.discovery.source import KUBERNETES, KubernetesSource, parse_source
-from outlast.plugins.kubernetes.kubectl import TIMEOUT_S
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.places.kubernetes.discovery.container import choose_container
+from outlast._internal.places.kubernetes.discovery.pod_groups import find_group
+from outlast._internal.places.kubernetes.discovery.source import KUBERNETES, KubernetesSource, parse_source
+from outlast._internal.places.kubernetes.kubectl import TIMEOUT_S
 
 __all__ = ["KUBECTL_TIMEOUT_S", "KUBERNETES", "ServerPod", "server_pods"]
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.places.kubernetes.kubectl import Kubectl
 
 _HINT: Final = "correct kubernetes.service in the cluster file, or remove it so that clients try each pod"
 

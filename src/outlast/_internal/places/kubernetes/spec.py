@@ -12,10 +12,10 @@ from urllib.parse import urlsplit
 from pydantic import PlainValidator
 from pydantic.dataclasses import dataclass
 
-from outlast.config.document import kind_of
-from outlast.config.fields import STRICT, Line, Port, problem
-from outlast.plugins.attached.spec import LOCAL, AttachedSpec
-from outlast.plugins.kubernetes.fault_table import ALLOWED_BY_NAME, FAULTS, OF_CLOUDNATIVE
+from outlast._internal.base.config.document import kind_of
+from outlast._internal.base.config.fields import STRICT, Line, Port, problem
+from outlast._internal.places.attached.spec import LOCAL, AttachedSpec
+from outlast._internal.places.kubernetes.fault_table import ALLOWED_BY_NAME, FAULTS, OF_CLOUDNATIVE
 
 Operator = Literal["cloudnative-pg", "zalando", "crunchy", "percona", "none"]
 

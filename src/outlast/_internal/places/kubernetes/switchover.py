@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from outlast.plugins.attached.managers import PrimaryManager
-from outlast.plugins.kubernetes.cluster import KubernetesCluster
-from outlast.plugins.kubernetes.operators._percona import PerconaManager
-from outlast.plugins.kubernetes.operators.by_resource import ResourceManager
-from outlast.plugins.kubernetes.operators.cloudnative import CloudNativeManager
-from outlast.plugins.kubernetes.operators.crunchy import CrunchyManager
-from outlast.plugins.kubernetes.patroni_access import PodApiSecrets
+from outlast._internal.places.attached.managers import PrimaryManager
+from outlast._internal.places.kubernetes.cluster import KubernetesCluster
+from outlast._internal.places.kubernetes.operators.by_resource import ResourceManager
+from outlast._internal.places.kubernetes.operators.cloudnative import CloudNativeManager
+from outlast._internal.places.kubernetes.operators.crunchy import CrunchyManager
+from outlast._internal.places.kubernetes.operators.percona import PerconaManager
+from outlast._internal.places.kubernetes.patroni_access import PodApiSecrets
 
 BY_RESOURCE: Final[dict[str, type[ResourceManager]]] = {
     "cloudnative-pg": CloudNativeManager,

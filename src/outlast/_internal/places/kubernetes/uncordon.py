@@ -8,8 +8,8 @@ from __future__ import annotations
 import asyncio
 import sys
 
-from outlast.plugins.kubernetes.cordon import uncordon
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError
+from outlast._internal.places.kubernetes.cordon import uncordon
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError
 
 if __name__ == "__main__":
     context, namespace, machine, mark = sys.argv[1:]

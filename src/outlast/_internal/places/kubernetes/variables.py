@@ -9,9 +9,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from outlast.errors import UnavailableError
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.pod import Pod
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.pod import Pod
 
 
 @dataclass(frozen=True, slots=True)

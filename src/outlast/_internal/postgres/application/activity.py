@@ -9,20 +9,26 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from outlast._secrets import redacted_log
-from outlast.checkers._programs.steady_state import Rhythm, is_stuck, rhythm_of
-from outlast.clock import now_ns
-from outlast.clusters.service_registry import log_files
-from outlast.history._steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait, SteadyState
-from outlast.plugins.postgres._application.process_samples import ProcessSample
-from outlast.plugins.postgres._application.process_work import SETTLED_NS, ProcessWork
-from outlast.plugins.postgres._application.server_errors import ServerErrors
-from outlast.plugins.postgres._application.server_samples import INTERVAL_S, ServerSampler
-from outlast.plugins.postgres._application.watch import CommitWatch
-from outlast.systems._supervisor import supervised_task
-from outlast.systems.base import Cluster
-from outlast.systems.wait import stop_polling
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.secrets import redacted_log
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.lab.clusters.service_registry import log_files
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.supervisor import supervised_task
+from outlast._internal.lab.interfaces.wait import stop_polling
+from outlast._internal.postgres.application.process_samples import ProcessSample
+from outlast._internal.postgres.application.process_work import SETTLED_NS, ProcessWork
+from outlast._internal.postgres.application.server_errors import ServerErrors
+from outlast._internal.postgres.application.server_samples import INTERVAL_S, ServerSampler
+from outlast._internal.postgres.application.watch import CommitWatch
+from outlast._internal.results.checkers.programs.steady_state import Rhythm, is_stuck, rhythm_of
+from outlast._internal.results.history.steady_state import (
+    ErrorSeries,
+    PartKind,
+    ProgramPart,
+    SocketWait,
+    SteadyState,
+)
 
 _START_UP_NS: Final = 2 * NS_PER_S
 _RECORDED_WAIT_NS: Final = 2 * NS_PER_S

@@ -13,12 +13,12 @@ from functools import partial
 from itertools import accumulate
 from typing import Final, NamedTuple
 
-from outlast.history.history import FaultRecord, FinalRead
-from outlast.history.op import NEVER
-from outlast.plugins.postgres._application.sampling import XID_MASK, PrimarySample, Term
-from outlast.plugins.postgres._application.tables import Author, Written
-from outlast.plugins.postgres._application.wal import Change, Commit, Decoder
-from outlast.plugins.postgres._application.wal_copy import WalDirectory
+from outlast._internal.postgres.application.sampling import XID_MASK, PrimarySample, Term
+from outlast._internal.postgres.application.tables import Author, Written
+from outlast._internal.postgres.application.wal import Change, Commit, Decoder
+from outlast._internal.postgres.application.wal_copy import WalDirectory
+from outlast._internal.results.history.history import FaultRecord, FinalRead
+from outlast._internal.results.history.op import NEVER
 
 _REPLY_NS: Final = 20_000_000
 """The time that a server is assumed to need to send its reply after a commit becomes visible."""

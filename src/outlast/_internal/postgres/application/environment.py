@@ -14,11 +14,11 @@ from urllib.parse import quote, urlencode
 
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.errors import ConfigError
-from outlast.plugins.postgres._application.http_settings import NUMBER_VARIABLE
-from outlast.plugins.postgres._application.settings import ProgramSettings
-from outlast.plugins.postgres.clients.own_program import environment
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.application.http_settings import NUMBER_VARIABLE
+from outlast._internal.postgres.application.settings import ProgramSettings
+from outlast._internal.postgres.clients.own_program import environment
 
 PRIMARY_NAME: Final = "primary.outlast"
 CLIENT_PROGRAMS: Final = (

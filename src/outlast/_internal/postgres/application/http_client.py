@@ -19,16 +19,16 @@ from string import Template
 from typing import Final
 from urllib.parse import urlsplit
 
-from outlast.clock import now_ns
-from outlast.history._heartbeat import Heartbeat
-from outlast.history._http import TIMEOUT
-from outlast.history.op import ABANDONED, Outcome
-from outlast.history.recorder import Recorder
-from outlast.plugins.postgres._application.http_settings import NUMBER_VARIABLE, Request, map_texts
-from outlast.plugins.postgres.clients.line_protocol import OPEN_MAX
-from outlast.plugins.postgres.clients.own_program import CLIENTS, POLL_S
-from outlast.units import NS_PER_S
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.application.http_settings import NUMBER_VARIABLE, Request, map_texts
+from outlast._internal.postgres.clients.line_protocol import OPEN_MAX
+from outlast._internal.postgres.clients.own_program import CLIENTS, POLL_S
+from outlast._internal.results.history.heartbeat import Heartbeat
+from outlast._internal.results.history.http import TIMEOUT
+from outlast._internal.results.history.op import ABANDONED, Outcome
+from outlast._internal.results.history.recorder import Recorder
 
 _FINISH_NS: Final = NS_PER_S
 """How long the requests that are in flight may still take when the workload ends."""

@@ -9,10 +9,10 @@ from string import Template
 from typing import Any, Final, NamedTuple
 from urllib.parse import urlsplit
 
-from outlast._secrets import secrets_in
-from outlast.errors import ConfigError
-from outlast.units import parse_rate_per_s
-from outlast.workloads.parameters import Parameter
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.secrets import secrets_in
+from outlast._internal.base.units import parse_rate_per_s
+from outlast._internal.drill.workloads.parameters import Parameter
 
 NUMBER_VARIABLE: Final = "OUTLAST_REQUEST"
 """The variable that expands, in a header or a body, to a number that is unique to each request."""

@@ -6,12 +6,19 @@ import re
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from outlast.errors import ConfigError
-from outlast.history._http import STREAK_MIN, RequestCounts, finished, is_steady, requests_to, streaks
-from outlast.history.op import Ops
-from outlast.plugins.postgres._application.http_client import is_listening
-from outlast.plugins.postgres._application.http_settings import Request, labels
-from outlast.units import NS_PER_S
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.postgres.application.http_client import is_listening
+from outlast._internal.postgres.application.http_settings import Request, labels
+from outlast._internal.results.history.http import (
+    STREAK_MIN,
+    RequestCounts,
+    finished,
+    is_steady,
+    requests_to,
+    streaks,
+)
+from outlast._internal.results.history.op import Ops
 
 _START_STREAK: Final = 20
 _REJECTED_NS: Final = 3 * NS_PER_S

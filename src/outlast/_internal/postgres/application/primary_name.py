@@ -11,13 +11,13 @@ from concurrent.futures import Future
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ClusterError, OutlastError
-from outlast.plugins.postgres._application import environment
-from outlast.plugins.postgres._endpoint import EndpointSpec, endpoint_of
-from outlast.plugins.postgres.faults.sql_fault import rows
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.errors import ClusterError, OutlastError
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.application import environment
+from outlast._internal.postgres.endpoint import EndpointSpec, endpoint_of
+from outlast._internal.postgres.faults.sql_fault import rows
 
 _RETURN_TIMEOUT_S: Final = 20.0
 

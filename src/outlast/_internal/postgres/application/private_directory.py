@@ -12,8 +12,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.hosts.agent import syscalls
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.hosts.agent import syscalls
 
 STORE: Final = "application-directory"
 """The directory on the clients' host that receives the writes to the program's private working directory.

@@ -16,11 +16,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NamedTuple, TypedDict
 
-from outlast.clock import deadline_ns, now_ns
-from outlast.history._heartbeat import Heartbeat
-from outlast.plugins.postgres._application.drivers import drivers_of
-from outlast.plugins.postgres._application.process_names import ProcessNames
-from outlast.plugins.postgres._application.sockets import ClientSocket, tcp_connections
+from outlast._internal.base.clock import deadline_ns, now_ns
+from outlast._internal.postgres.application.drivers import drivers_of
+from outlast._internal.postgres.application.process_names import ProcessNames
+from outlast._internal.postgres.application.sockets import ClientSocket, tcp_connections
+from outlast._internal.results.history.heartbeat import Heartbeat
 
 INTERVAL_S: Final = 0.5
 _SMALL_SEGMENT_BYTES: Final = 1000

@@ -9,9 +9,9 @@ from itertools import groupby
 from operator import itemgetter
 from typing import Final
 
-from outlast.history._steady_state import PartKind, ProgramPart
-from outlast.plugins.postgres._application.process_samples import ProcessSample
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.postgres.application.process_samples import ProcessSample
+from outlast._internal.results.history.steady_state import PartKind, ProgramPart
 
 SETTLED_NS: Final = 3 * NS_PER_S
 """How long a process, listener or lock must have existed before the fault to count as part of the steady state."""

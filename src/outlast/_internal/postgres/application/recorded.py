@@ -7,16 +7,16 @@ from typing import Any
 
 import numpy as np
 
-from outlast.history._http import http_ops
-from outlast.history._programs import UNCERTAIN, ProgramRecord, commit_function
-from outlast.history.history import History
-from outlast.history.op import Mask, Ops, Outcome, event_positions
-from outlast.plugins.postgres._application.commits import Ack, Transaction, without_recommitted
-from outlast.plugins.postgres._application.tables import Author
-from outlast.plugins.postgres._application.watch import Measured
-from outlast.plugins.postgres.clients.line_protocol import OPEN_MAX
-from outlast.plugins.postgres.clients.own_program import CLIENTS
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.application.commits import Ack, Transaction, without_recommitted
+from outlast._internal.postgres.application.tables import Author
+from outlast._internal.postgres.application.watch import Measured
+from outlast._internal.postgres.clients.line_protocol import OPEN_MAX
+from outlast._internal.postgres.clients.own_program import CLIENTS
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.http import http_ops
+from outlast._internal.results.history.op import Mask, Ops, Outcome, event_positions
+from outlast._internal.results.history.programs import UNCERTAIN, ProgramRecord, commit_function
 
 
 def attempts(ops: Ops, config: WorkerConfig) -> Mask:

@@ -16,19 +16,19 @@ from typing import Final, NamedTuple
 
 import psycopg
 
-from outlast.clock import now_ns
-from outlast.errors import HostError
-from outlast.plugins.postgres._application.wal_copy import WalCopy, WalDirectory
-from outlast.plugins.postgres.servers.views import (
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.postgres.application.wal_copy import WalCopy, WalDirectory
+from outlast._internal.postgres.servers.views import (
     COMMIT_SETTING,
     WRITTEN_TIMELINE,
     Connection,
     fetch_within,
     within,
 )
-from outlast.systems.base import Cluster, HasServers
-from outlast.timeout_scaling import scaled
-from outlast.units import NS_PER_S
 
 INTERVAL_S: Final = 0.2
 _AT_RISK_INTERVAL_S: Final = 0.01

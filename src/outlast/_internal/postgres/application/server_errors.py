@@ -14,8 +14,8 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
-from outlast.history._steady_state import ErrorSeries
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.history.steady_state import ErrorSeries
 
 _READ_BYTES: Final = 256 << 10
 """The most bytes that are read from a log at once.

@@ -12,12 +12,12 @@ from typing import Any, Final, NamedTuple
 
 import psycopg
 
-from outlast.clock import now_ns
-from outlast.errors import HostError
-from outlast.history._steady_state import PartKind
-from outlast.plugins.postgres.servers.views import WRITTEN_TIMELINE, Connection, fetch_within
-from outlast.systems.base import Cluster, HasServers
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.postgres.servers.views import WRITTEN_TIMELINE, Connection, fetch_within
+from outlast._internal.results.history.steady_state import PartKind
 
 INTERVAL_S: Final = 1.0
 _TIMEOUT_S: Final = 2.0

@@ -17,19 +17,21 @@ from urllib.parse import quote
 
 import numpy as np
 
-from outlast._private_files import write_private
-from outlast._secrets import redacted_log, secrets_of_program
-from outlast.checkers.causes.symptoms import first_fault_ns
-from outlast.clock import now_ns
-from outlast.clusters.health import wait_until_whole
-from outlast.history._http import last_steady_ns
-from outlast.history._programs import OUTPUT_FILE, IdComparison, ProgramRecord
-from outlast.history.history import History
-from outlast.history.op import Ops, Outcome
-from outlast.history.reading import read_recent, recordings
-from outlast.history.wording import joined
-from outlast.hosts.base import Program
-from outlast.plugins.postgres._application import (
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.private_files import write_private
+from outlast._internal.base.secrets import redacted_log, secrets_of_program
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import joined
+from outlast._internal.drill.run.node_logs import end_of
+from outlast._internal.drill.run.stored_configuration import known_secrets
+from outlast._internal.drill.workloads.base import LoadContext
+from outlast._internal.drill.workloads.config import WORKER_ENV, WorkerConfig
+from outlast._internal.drill.workloads.programs import ProgramNotStartedError
+from outlast._internal.lab.clusters.health import wait_until_whole
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.interfaces.safety import ConfinesLoad
+from outlast._internal.postgres.application import (
     environment,
     http_settings,
     http_start,
@@ -37,24 +39,22 @@ from outlast.plugins.postgres._application import (
     sql_checks,
     worker,
 )
-from outlast.plugins.postgres._application.activity import ActivityWatch
-from outlast.plugins.postgres._application.primary_name import PrimaryName
-from outlast.plugins.postgres._application.recorded import attempts, own_attempts, with_commits
-from outlast.plugins.postgres._application.settings import ProgramSettings
-from outlast.plugins.postgres._application.tables import Tables
-from outlast.plugins.postgres._application.watch import CommitWatch, Measured
-from outlast.plugins.postgres._endpoint import endpoint_of
-from outlast.plugins.postgres.builds._clients import client_bin_dir
-from outlast.plugins.postgres.builds._extensions import extension_advice
-from outlast.plugins.postgres.clients.own_program import ENDED
-from outlast.run._stored_configuration import known_secrets
-from outlast.run.node_logs import end_of
-from outlast.systems.safety import ConfinesLoad
-from outlast.timeout_scaling import scaled
-from outlast.units import NS_PER_S
-from outlast.workloads._programs import ProgramNotStartedError
-from outlast.workloads.base import LoadContext
-from outlast.workloads.config import WORKER_ENV, WorkerConfig
+from outlast._internal.postgres.application.activity import ActivityWatch
+from outlast._internal.postgres.application.primary_name import PrimaryName
+from outlast._internal.postgres.application.recorded import attempts, own_attempts, with_commits
+from outlast._internal.postgres.application.settings import ProgramSettings
+from outlast._internal.postgres.application.tables import Tables
+from outlast._internal.postgres.application.watch import CommitWatch, Measured
+from outlast._internal.postgres.builds.clients import client_bin_dir
+from outlast._internal.postgres.builds.extensions import extension_advice
+from outlast._internal.postgres.clients.own_program import ENDED
+from outlast._internal.postgres.endpoint import endpoint_of
+from outlast._internal.results.checkers.causes.symptoms import first_fault_ns
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.http import last_steady_ns
+from outlast._internal.results.history.op import Ops, Outcome
+from outlast._internal.results.history.programs import OUTPUT_FILE, IdComparison, ProgramRecord
+from outlast._internal.results.history.reading import read_recent, recordings
 
 _SETUP_TIMEOUT_S: Final = 1800.0
 _START_TIMEOUT_S: Final = 60.0
@@ -69,7 +69,7 @@ _LEARN_MAX_S: Final = 50.0
 
 
 class ProgramSession:
-    """One run of a user's program, from set-up to results. Implements ``outlast.workloads._programs.ProgramRun``."""
+    """One run of a user's program, from set-up to results. Implements ``drill.workloads.programs.ProgramRun``."""
 
     def __init__(
         self, context: LoadContext, config: WorkerConfig, settings: ProgramSettings, tables: Tables

@@ -7,9 +7,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from outlast.errors import ConfigError
-from outlast.plugins.postgres._application import http_settings
-from outlast.workloads.parameters import Parameter, parse_all
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.workloads.parameters import Parameter, parse_all
+from outlast._internal.postgres.application import http_settings
 
 Command = tuple[str, ...]
 

@@ -13,16 +13,16 @@ from typing import Final
 
 import psycopg
 
-from outlast.clock import now_ns
-from outlast.errors import ConfigError
-from outlast.history._programs import IdComparison, Invariant
-from outlast.history.wording import plural
-from outlast.plugins.postgres._application.settings import ProgramSettings
-from outlast.plugins.postgres.servers.remote_probe import one_line
-from outlast.plugins.postgres.servers.views import within
-from outlast.systems.base import Cluster, HasServers
-from outlast.timeout_scaling import scaled
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import plural
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.postgres.application.settings import ProgramSettings
+from outlast._internal.postgres.servers.remote_probe import one_line
+from outlast._internal.postgres.servers.views import within
+from outlast._internal.results.history.programs import IdComparison, Invariant
 
 _TIMEOUT_S: Final = 60.0
 _EXAMPLES_MAX: Final = 5

@@ -7,10 +7,10 @@ from collections.abc import Collection
 from enum import Enum, auto
 from typing import Final, NamedTuple
 
-from outlast.plugins.postgres._application.wal import MESSAGES, Change, Relation
-from outlast.plugins.postgres.servers.views import fetch_within
-from outlast.systems.base import HasServers
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces.base import HasServers
+from outlast._internal.postgres.application.wal import MESSAGES, Change, Relation
+from outlast._internal.postgres.servers.views import fetch_within
 
 _TIMEOUT_S: Final = 5.0
 _DATABASES: Final = "SELECT oid::int8, datname FROM pg_database WHERE datallowconn AND NOT datistemplate"

@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.plugins.postgres._application.wal import PAGE_BYTES, Decoder, is_page
-from outlast.units import parse_lsn
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.units import parse_lsn
+from outlast._internal.postgres.application.wal import PAGE_BYTES, Decoder, is_page
 
 _CHUNK_BYTES: Final = 1 << 20
 

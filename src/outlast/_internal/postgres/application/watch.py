@@ -12,20 +12,20 @@ from typing import Final, NamedTuple
 
 import psycopg
 
-from outlast.clock import now_ns
-from outlast.errors import ClusterError, HarnessError
-from outlast.history._programs import commit_function
-from outlast.history.history import History
-from outlast.history.op import Outcome
-from outlast.history.recorder import Recorder
-from outlast.plugins.postgres._application.commits import TermCommits, Transaction, surviving_end
-from outlast.plugins.postgres._application.sampling import INTERVAL_S, PrimarySampler, Term
-from outlast.plugins.postgres._application.tables import Tables
-from outlast.plugins.postgres._application.wal import Commit, Decoder, Relation
-from outlast.systems._supervisor import supervised_task
-from outlast.systems.base import Cluster, HasServers
-from outlast.systems.wait import wait_for
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ClusterError, HarnessError
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.lab.interfaces.supervisor import supervised_task
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.application.commits import TermCommits, Transaction, surviving_end
+from outlast._internal.postgres.application.sampling import INTERVAL_S, PrimarySampler, Term
+from outlast._internal.postgres.application.tables import Tables
+from outlast._internal.postgres.application.wal import Commit, Decoder, Relation
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.programs import commit_function
+from outlast._internal.results.history.recorder import Recorder
 
 _START_TIMEOUT_S: Final = 20.0
 _LIVE_COMMITS_MAX: Final = 10

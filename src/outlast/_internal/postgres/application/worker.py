@@ -1,6 +1,6 @@
 """Runs the processes of the user's application on the host from which clients connect.
 
-    python -m outlast.plugins.postgres._application.worker CONFIG.json [--setup]
+    python -m outlast._internal.postgres.application.worker CONFIG.json [--setup]
 
 The application's environment, set-up and other processes arrive in the environment variable ``OUTLAST_APPLICATION``,
 so that they stay out of CONFIG.json.
@@ -22,18 +22,18 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final, TypedDict
 
-from outlast.history._heartbeat import Heartbeat, handle_signals
-from outlast.hosts.agent import syscalls
-from outlast.net.rtnetlink import RtNetlink
-from outlast.net.ruleset import hardware_address
-from outlast.plugins.postgres._application import private_directory
-from outlast.plugins.postgres._application.http_client import HttpClient, is_listening
-from outlast.plugins.postgres._application.http_settings import Request
-from outlast.plugins.postgres._application.process_samples import sampling_processes
-from outlast.plugins.postgres.clients._connection_probe import probing_connections
-from outlast.plugins.postgres.clients.own_program import CLIENTS, POLL_S, ProgramWorker
-from outlast.workloads import WORKLOADS
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.lab.hosts.agent import syscalls
+from outlast._internal.lab.net.rtnetlink import RtNetlink
+from outlast._internal.lab.net.ruleset import hardware_address
+from outlast._internal.postgres.application import private_directory
+from outlast._internal.postgres.application.http_client import HttpClient, is_listening
+from outlast._internal.postgres.application.http_settings import Request
+from outlast._internal.postgres.application.process_samples import sampling_processes
+from outlast._internal.postgres.clients.connection_probe import probing_connections
+from outlast._internal.postgres.clients.own_program import CLIENTS, POLL_S, ProgramWorker
+from outlast._internal.results.history.heartbeat import Heartbeat, handle_signals
 
 VARIABLE: Final = "OUTLAST_APPLICATION"
 HOSTS_FILE: Final = "application-hosts"

@@ -9,28 +9,28 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
-from outlast.errors import ClusterError, ConfigError
-from outlast.plugins.postgres._application.settings import ProgramSettings
-from outlast.plugins.postgres._endpoint import endpoint_of
-from outlast.plugins.postgres.workloads.program import ProgramWorkload
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.postgres.application.settings import ProgramSettings
+from outlast._internal.postgres.endpoint import endpoint_of
+from outlast._internal.postgres.workloads.program import ProgramWorkload
 
 if TYPE_CHECKING:
-    from outlast.checkers.base import Checker
-    from outlast.checkers.definition import Terms
-    from outlast.config import WorkloadSpec
-    from outlast.workloads._programs import ProgramRun
-    from outlast.workloads.base import LoadContext
-    from outlast.workloads.config import WorkerConfig
+    from outlast._internal.base.config import WorkloadSpec
+    from outlast._internal.drill.workloads.base import LoadContext
+    from outlast._internal.drill.workloads.config import WorkerConfig
+    from outlast._internal.drill.workloads.programs import ProgramRun
+    from outlast._internal.results.checkers.base import Checker
+    from outlast._internal.results.checkers.definition import Terms
 
 
 class ApplicationWorkload(ProgramWorkload):
-    """A workload that runs a user's program. Implements ``outlast.workloads._programs.RunsProgram``.
+    """A workload that runs a user's program. Implements ``drill.workloads.programs.RunsProgram``.
 
     Worker processes import this module too. Code that only Outlast's main process needs is therefore imported
     inside the methods.
     """
 
-    worker_module: ClassVar[str] = "outlast.plugins.postgres._application.worker"
+    worker_module: ClassVar[str] = "outlast._internal.postgres.application.worker"
     checkers: ClassVar[tuple[str, ...]] = (
         "program_lost_writes",
         "program_split_brain",
@@ -44,7 +44,7 @@ class ApplicationWorkload(ProgramWorkload):
         return ProgramSettings.read(self.name, self.parameters, given)
 
     def _check_program(self, specs: Sequence[WorkloadSpec]) -> None:
-        from outlast.plugins.postgres._application.environment import check_runnable
+        from outlast._internal.postgres.application.environment import check_runnable
 
         check_runnable(
             self.name,
@@ -68,12 +68,12 @@ class ApplicationWorkload(ProgramWorkload):
         """
         from psycopg.conninfo import make_conninfo
 
-        from outlast.plugins.postgres._application.environment import PRIMARY_NAME
-        from outlast.plugins.postgres.clients.own_program import CLIENTS
-        from outlast.plugins.postgres.clients.program_files import _is_visible, stage_program
-        from outlast.plugins.postgres.clients.sql_load import connected
-        from outlast.plugins.postgres.routes.libpq import LibpqRoute
-        from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+        from outlast._internal.postgres.application.environment import PRIMARY_NAME
+        from outlast._internal.postgres.clients.own_program import CLIENTS
+        from outlast._internal.postgres.clients.program_files import _is_visible, stage_program
+        from outlast._internal.postgres.clients.sql_load import connected
+        from outlast._internal.postgres.routes.libpq import LibpqRoute
+        from outlast._internal.postgres.servers.settings import POSTGRES_PORT
 
         argv, folder = self.argv(spec.params, spec.clients.follow), Path.cwd()
         if not await _is_visible(context.host, argv):
@@ -93,8 +93,8 @@ class ApplicationWorkload(ProgramWorkload):
 
         The table is moved because migration tools such as Flyway and Prisma refuse a schema that is not empty.
         """
-        from outlast.plugins.postgres.clients.sql_load import create_tables
-        from outlast.systems.safety import ConfinesLoad
+        from outlast._internal.lab.interfaces.safety import ConfinesLoad
+        from outlast._internal.postgres.clients.sql_load import create_tables
 
         config = await ProgramWorkload._with_connection_probe(self, context, spec, writers)
         if not isinstance(context.cluster, ConfinesLoad):
@@ -109,11 +109,11 @@ class ApplicationWorkload(ProgramWorkload):
     def _program_run(
         self, context: LoadContext, config: WorkerConfig, specs: Sequence[WorkloadSpec]
     ) -> ProgramRun:
-        from outlast.hosts.netns.host import NetnsHost
-        from outlast.plugins.postgres._application.session import ProgramSession
-        from outlast.plugins.postgres._application.tables import Tables
-        from outlast.systems.safety import ConfinesLoad
-        from outlast.workloads import WORKLOADS
+        from outlast._internal.drill.workloads import WORKLOADS
+        from outlast._internal.lab.hosts.netns.host import NetnsHost
+        from outlast._internal.lab.interfaces.safety import ConfinesLoad
+        from outlast._internal.postgres.application.session import ProgramSession
+        from outlast._internal.postgres.application.tables import Tables
 
         stated = next(workload for workload in specs if workload.name == self.name).params
         settings = self._settings(stated)
@@ -145,6 +145,6 @@ class ApplicationWorkload(ProgramWorkload):
 
     def checker_on_requests(self, terms: Terms, checker: Checker, add_up: bool) -> Checker:
         """Wrap a checker so that it checks the operations that the program reported or, if it has none, its commits."""
-        from outlast.checkers._programs.requests import OnProgram
+        from outlast._internal.results.checkers.programs.requests import OnProgram
 
         return OnProgram(checker, self.name)

@@ -7,11 +7,11 @@ from typing import Final
 
 import psycopg
 
-from outlast.clusters.diagnosis import CheckState, Problem
-from outlast.errors import OutlastError
-from outlast.plugins._deployment.facts.archiver import STALLED_FILE
-from outlast.plugins.postgres.backups.backup import Repository
-from outlast.systems.base import Cluster, ClusterView, HasServers
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.deployment.facts.archiver import STALLED_FILE
+from outlast._internal.lab.clusters.diagnosis import CheckState, Problem
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView, HasServers
+from outlast._internal.postgres.backups.backup import Repository
 
 LOOK_TIMEOUT_S: Final = 5.0
 _ARCHIVER: Final = """

@@ -18,20 +18,20 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final, Literal
 
-from outlast._private_files import write_private
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import ClusterError, ConfigError, UnavailableError
-from outlast.hosts.base import Completed, Host, Lab, Program
-from outlast.plugins.postgres.backups.backup_options import global_section, refused_backup
-from outlast.plugins.postgres.builds.chosen import postgres_of, postgres_origin
-from outlast.plugins.postgres.builds.install import find, installed
-from outlast.plugins.postgres.builds.packages import postgres_package_hint
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID, SUPERUSER
-from outlast.plugins.postgres.servers.server import PostgresServer, quote
-from outlast.systems.base import Cluster, HasPrimary
-from outlast.systems.programs import program, self_description
-from outlast.systems.wait import wait_for
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
+from outlast._internal.base.private_files import write_private
+from outlast._internal.lab.hosts.base import Completed, Host, Lab, Program
+from outlast._internal.lab.interfaces.base import Cluster, HasPrimary
+from outlast._internal.lab.interfaces.programs import program, self_description
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.backups.backup_options import global_section, refused_backup
+from outlast._internal.postgres.builds.chosen import postgres_of, postgres_origin
+from outlast._internal.postgres.builds.install import find, installed
+from outlast._internal.postgres.builds.packages import postgres_package_hint
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers.seed import POSTGRES_UID, SUPERUSER
+from outlast._internal.postgres.servers.server import PostgresServer, quote
 
 PROGRAM: Final = "pgbackrest"
 STANZA: Final = "main"

@@ -9,12 +9,12 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.postgres.backups.pgbackrest import PGBACKREST_SECTION, pgbackrest_options
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers.settings import text
-from outlast.systems.programs import missing, program
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces.programs import missing, program
+from outlast._internal.postgres.backups.pgbackrest import PGBACKREST_SECTION, pgbackrest_options
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers.settings import text
 
 ANSWER_TIMEOUT_S: Final = 10.0
 _COMMANDS: Final = ("backup", "restore", "archive-push", "archive-get")

@@ -18,22 +18,22 @@ from typing import Final
 import psycopg
 from pydantic import ValidationError
 
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters.lookup import RESTORED_MARK
-from outlast.clusters.operation import one_operator
-from outlast.config.cluster import NodeSpec
-from outlast.errors import ClusterError, ConfigError, UnavailableError
-from outlast.files import last_lines
-from outlast.hosts.base import Host
-from outlast.plugins.postgres.backups.backup import Backup, Kind, RecoveryTarget, Repository, primary_server
-from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.servers.server import LOG, PostgresServer
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, hba_lines, own_parameters
-from outlast.plugins.postgres.servers.views import server_view, timeline_starts
-from outlast.systems.base import Cluster, HasPrimary, HasServers, Progress
-from outlast.systems.credentials import PASSFILE
-from outlast.systems.wait import wait_for
-from outlast.units import format_lsn, parse_lsn
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.config.cluster import NodeSpec
+from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
+from outlast._internal.base.files import last_lines
+from outlast._internal.base.units import format_lsn, parse_lsn
+from outlast._internal.lab.clusters.lookup import RESTORED_MARK
+from outlast._internal.lab.clusters.operation import one_operator
+from outlast._internal.lab.hosts.base import Host
+from outlast._internal.lab.interfaces.base import Cluster, HasPrimary, HasServers, Progress
+from outlast._internal.lab.interfaces.credentials import PASSFILE
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.backups.backup import Backup, Kind, RecoveryTarget, Repository, primary_server
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.postgres.servers.server import LOG, PostgresServer
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT, hba_lines, own_parameters
+from outlast._internal.postgres.servers.views import server_view, timeline_starts
 
 ARCHIVED_TIMEOUT_S: Final = 30.0
 START_TIMEOUT_S: Final = 120.0

@@ -8,10 +8,10 @@ from typing import Annotated, Final
 
 from pydantic import AfterValidator
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.document import did_you_mean
-from outlast.config.fields import Parameter, problem
-from outlast.config.sections import ClusterSection
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.document import did_you_mean
+from outlast._internal.base.config.fields import Parameter, problem
+from outlast._internal.base.config.sections import ClusterSection
 
 OPTIONS: Final[Mapping[str, str]] = {
     "archive-async": "n",
@@ -92,6 +92,6 @@ PGBACKREST_SECTION: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSect
     "pgbackrest.conf options, by name (requires backup=on)",
     annotation=PgbackrestSetting,
     check=_check,
-    refusal="outlast.plugins.postgres.backups.backup_options:refused_backup",
+    refusal="outlast._internal.postgres.backups.backup_options:refused_backup",
     before="environment",
 )

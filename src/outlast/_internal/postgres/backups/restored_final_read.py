@@ -10,18 +10,18 @@ from collections.abc import Callable, Mapping, Sequence
 
 import psycopg
 
-from outlast.config import DrillSpec
-from outlast.errors import ConfigError, OutlastError, UnavailableError
-from outlast.history.documents import JSON
-from outlast.history.history import FaultRecord, RestoredRead
-from outlast.plugins.postgres.backups import backups
-from outlast.plugins.postgres.backups.backup import RecoveryTarget
-from outlast.plugins.postgres.clients.sql_final_read import READ_TIMEOUT_S, values_of
-from outlast.plugins.postgres.faults.accidental_delete import NAME as MISTAKE
-from outlast.plugins.postgres.workloads.sql import SendsSql
-from outlast.systems.base import Cluster, HasServers
-from outlast.timeout_scaling import scaled
-from outlast.workloads import WORKLOADS
+from outlast._internal.base.config import DrillSpec
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, OutlastError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.postgres.backups import backups
+from outlast._internal.postgres.backups.backup import RecoveryTarget
+from outlast._internal.postgres.clients.sql_final_read import READ_TIMEOUT_S, values_of
+from outlast._internal.postgres.faults.accidental_delete import NAME as MISTAKE
+from outlast._internal.postgres.workloads.sql import SendsSql
+from outlast._internal.results.history.history import FaultRecord, RestoredRead
 
 CHECK = "restorable"
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.postgres._own_data.section import EXTENSIONS
-from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, find
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.systems.builds import own_program
-from outlast.systems.registry import system
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.interfaces.builds import own_program
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres.builds.install import Origin, PostgresInstall, find
+from outlast._internal.postgres.own_data.section import EXTENSIONS
+from outlast._internal.postgres.section import POSTGRESQL
 
 PRELOADS: Final = ("shared_preload_libraries", "session_preload_libraries", "local_preload_libraries")
 

@@ -9,15 +9,15 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from outlast.clusters import lookup
-from outlast.errors import ConfigError, UnavailableError
-from outlast.files import write_atomic
-from outlast.plugins.postgres.builds.install import PostgresInstall, find, installed, newest_psql
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.postgres.builds.install import PostgresInstall, find, installed, newest_psql
 
 if TYPE_CHECKING:
-    from outlast.config import ClusterSpec
-    from outlast.hosts.base import Lab
-    from outlast.systems.base import Cluster
+    from outlast._internal.base.config import ClusterSpec
+    from outlast._internal.lab.hosts.base import Lab
+    from outlast._internal.lab.interfaces.base import Cluster
 
 _NOTE: Final = "postgresql.json"
 
@@ -50,7 +50,7 @@ def server_build(spec: ClusterSpec) -> PostgresInstall | None:
     Raises UnavailableError if no suitable build is installed.
     """
     # Imported late, because this import takes longer than running psql.
-    from outlast.systems.registry import system
+    from outlast._internal.lab.interfaces.registry import system
 
     choose = getattr(system(spec.system), "postgres", None)
     return choose(spec) if choose else None
@@ -68,7 +68,9 @@ def lab_build(lab: Lab) -> PostgresInstall | None:
             noted_choice, noted = json.loads((lab.folder / _NOTE).read_bytes())
             if noted_choice == choice:
                 return PostgresInstall(**noted | {"bin_dir": Path(noted["bin_dir"])}) if noted else None
-        from outlast.config import read_stored_cluster  # Imported late, to keep the cached case fast.
+        from outlast._internal.base.config import (
+            read_stored_cluster,  # Imported late, to keep the cached case fast.
+        )
 
         build = server_build(read_stored_cluster(lab.folder / lookup.SPEC_NAME))
         with contextlib.suppress(OSError):

@@ -18,8 +18,8 @@ from typing import Final
 import rattler
 from rattler.exceptions import SolverError
 
-from outlast.errors import OutlastError, UnavailableError
-from outlast.plugins.postgres.builds.conda_settings import CHANNEL, conda_settings
+from outlast._internal.base.errors import OutlastError, UnavailableError
+from outlast._internal.postgres.builds.conda_settings import CHANNEL, conda_settings
 
 PACKAGE: Final = "postgresql"
 REQUEST_TIMEOUT_S: Final = 300

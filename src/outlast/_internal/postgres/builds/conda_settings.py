@@ -16,7 +16,7 @@ from typing import Final
 from ruamel.yaml import YAML
 from ruamel.yaml.error import YAMLError
 
-from outlast.errors import ConfigError
+from outlast._internal.base.errors import ConfigError
 
 CHANNEL: Final = "conda-forge"
 

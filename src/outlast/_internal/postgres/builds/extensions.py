@@ -7,15 +7,15 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast import extras
-from outlast.config import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.plugins.postgres._own_data.section import EXTENSIONS
-from outlast.plugins.postgres.builds._clients import server_build
-from outlast.plugins.postgres.builds._sources import distribution_major
-from outlast.plugins.postgres.builds.chosen import preloaded_libraries
-from outlast.plugins.postgres.builds.install import BUILD, CONTRIB, NEWEST_MAJOR, PostgresInstall, installed
-from outlast.systems.registry import system
+from outlast._internal.base import extras
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres.builds.chosen import preloaded_libraries
+from outlast._internal.postgres.builds.clients import server_build
+from outlast._internal.postgres.builds.install import BUILD, CONTRIB, NEWEST_MAJOR, PostgresInstall, installed
+from outlast._internal.postgres.builds.sources import distribution_major
+from outlast._internal.postgres.own_data.section import EXTENSIONS
 
 _FETCHED: Final = frozenset({
     "amcheck", "autoinc", "bloom", "btree_gin", "btree_gist", "citext", "cube", "dblink", "dict_int", "dict_xsyn",

@@ -13,17 +13,17 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from outlast import extras
-from outlast.errors import ConfigError, UnavailableError
-from outlast.files import exclusive_lock
-from outlast.plugins.postgres.builds._sources import FETCH_TIMEOUT_S as FETCH_TIMEOUT_S
-from outlast.plugins.postgres.builds._sources import download
-from outlast.plugins.postgres.builds.install import (
+from outlast._internal.base import extras
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.files import exclusive_lock
+from outlast._internal.postgres.builds.install import (
     FETCHED,
     PostgresInstall,
     fetched_folder,
     installed,
 )
+from outlast._internal.postgres.builds.sources import FETCH_TIMEOUT_S as FETCH_TIMEOUT_S
+from outlast._internal.postgres.builds.sources import download
 
 _OLDEST_FETCHED: Final = 12
 """The oldest major version that can be fetched.

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
 from typing import Final
 
-from outlast.errors import ConfigError
+from outlast._internal.base.errors import ConfigError
 
 VARIABLE: Final = "OUTLAST_FETCH"
 _YES: Final = ("1", "yes", "true", "on")

@@ -12,10 +12,10 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.hosts.runtimes import image_files, image_output
-from outlast.hosts.state import cache_folder
-from outlast.systems.programs import self_description
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.hosts.runtimes import image_files, image_output
+from outlast._internal.lab.hosts.state import cache_folder
+from outlast._internal.lab.interfaces.programs import self_description
 
 Origin = str | Path | None
 """Where to find PostgreSQL: the name of an image, a directory of programs, or None for this machine."""

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from outlast.plugins.postgres.builds._sources import distribution_major
-from outlast.systems.programs import package_hint
+from outlast._internal.lab.interfaces.programs import package_hint
+from outlast._internal.postgres.builds.sources import distribution_major
 
 
 def postgres_package_hint(suffix: str = "", major: int | None = None) -> str:

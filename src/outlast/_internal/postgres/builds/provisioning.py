@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from outlast import extras
-from outlast.config import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.plugins.postgres._own_data.section import EXTENSIONS
-from outlast.plugins.postgres.builds._extensions import can_fetch, described_lack
-from outlast.plugins.postgres.builds.chosen import postgres_of, preloaded_libraries
-from outlast.plugins.postgres.builds.fetch import fetch, fetched
-from outlast.plugins.postgres.builds.fetch_consent import VARIABLE, may_fetch
-from outlast.plugins.postgres.builds.install import CONTRIB, FETCHED, NEWEST_MAJOR, OLDEST_MAJOR
-from outlast.systems.base import Progress
+from outlast._internal.base import extras
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.interfaces.base import Progress
+from outlast._internal.postgres.builds.chosen import postgres_of, preloaded_libraries
+from outlast._internal.postgres.builds.extensions import can_fetch, described_lack
+from outlast._internal.postgres.builds.fetch import fetch, fetched
+from outlast._internal.postgres.builds.fetch_consent import VARIABLE, may_fetch
+from outlast._internal.postgres.builds.install import CONTRIB, FETCHED, NEWEST_MAJOR, OLDEST_MAJOR
+from outlast._internal.postgres.own_data.section import EXTENSIONS
 
 
 async def provide_postgres(spec: ClusterSpec, progress: Progress) -> ClusterSpec:

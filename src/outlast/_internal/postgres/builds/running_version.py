@@ -7,8 +7,8 @@ from typing import Final
 
 import psycopg
 
-from outlast.report.postgresql_version import RAN
-from outlast.systems.base import Cluster, HasPrimary, HasServers
+from outlast._internal.lab.interfaces.base import Cluster, HasPrimary, HasServers
+from outlast._internal.results.report.postgresql_version import RAN
 
 ASK_TIMEOUT_S: Final = 5.0
 

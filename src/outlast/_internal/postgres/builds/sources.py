@@ -9,9 +9,9 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.systems.programs import printed_by
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces.programs import printed_by
 
 FETCH_TIMEOUT_S: Final = 900.0
 
@@ -20,7 +20,7 @@ async def download(version: str, staging: Path, program: str = "PostgreSQL") -> 
     """Install a build in ``staging/<exact version>``, and return the exact version."""
     timeout_s = scaled(FETCH_TIMEOUT_S)
     process = await asyncio.create_subprocess_exec(
-        *(sys.executable, "-P", "-m", "outlast.plugins.postgres.builds.conda_download"),
+        *(sys.executable, "-P", "-m", "outlast._internal.postgres.builds.conda_download"),
         *(version, str(staging), str(round(timeout_s)), program.lower()),
         stdin=asyncio.subprocess.DEVNULL,
         stdout=asyncio.subprocess.PIPE,

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.config.timeouts import KEEPALIVES, Timeouts
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.config.timeouts import KEEPALIVES, Timeouts
+from outlast._internal.drill.workloads.config import WorkerConfig
 
 
 def with_timeouts(config: WorkerConfig, timeouts: Timeouts) -> WorkerConfig:

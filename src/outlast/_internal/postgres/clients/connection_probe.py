@@ -24,16 +24,16 @@ from typing import Any, Final
 
 from psycopg import OperationalError, pq
 
-from outlast.clock import now_ns
-from outlast.history._connections import CONNECTIONS_FILE, AttemptOutcome, ConnectionAttempt
-from outlast.history._heartbeat import Heartbeat
-from outlast.history.op import NEVER
-from outlast.history.recorder import ERROR_CHARS_MAX
-from outlast.plugins.postgres.clients._login_errors import report_sqlstates, split_sqlstate
-from outlast.plugins.postgres.clients.endpoints import endpoints
-from outlast.plugins.postgres.clients.outcome import error_text
-from outlast.units import NS_PER_S
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.clients.endpoints import endpoints
+from outlast._internal.postgres.clients.login_errors import report_sqlstates, split_sqlstate
+from outlast._internal.postgres.clients.outcome import error_text
+from outlast._internal.results.history.connections import CONNECTIONS_FILE, AttemptOutcome, ConnectionAttempt
+from outlast._internal.results.history.heartbeat import Heartbeat
+from outlast._internal.results.history.op import NEVER
+from outlast._internal.results.history.recorder import ERROR_CHARS_MAX
 
 SETUP: Final = (
     "DROP TABLE IF EXISTS outlast_connections",

@@ -7,15 +7,15 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config import WorkloadSpec
-from outlast.plugins.postgres.clients.client_timeouts import with_timeouts
-from outlast.plugins.postgres.clients.endpoints import endpoints
-from outlast.routes.registry import route
-from outlast.systems.base import Cluster, Role
-from outlast.systems.defaults import DefaultsTable, RenderedSettings
-from outlast.workloads import WORKLOADS
-from outlast.workloads.base import OwnProgram
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.config import WorkloadSpec
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.base import OwnProgram
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.lab.interfaces.base import Cluster, Role
+from outlast._internal.lab.interfaces.defaults import DefaultsTable, RenderedSettings
+from outlast._internal.lab.routes.registry import route
+from outlast._internal.postgres.clients.client_timeouts import with_timeouts
+from outlast._internal.postgres.clients.endpoints import endpoints
 
 _TIMEOUTS: Final = {
     "query_timeout": "0",

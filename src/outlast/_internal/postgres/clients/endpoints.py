@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from psycopg import OperationalError, ProgrammingError
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.servers.dsn import per_host
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.servers.dsn import per_host
 
 _FOLLOWING = ("read-write", "primary")
 

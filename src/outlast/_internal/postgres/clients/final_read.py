@@ -7,8 +7,8 @@ from typing import Any, Final
 import numpy as np
 import psycopg
 
-from outlast.errors import ClusterError
-from outlast.history.op import I64
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.results.history.op import I64
 
 # COPY in binary format: a header of 19 bytes, then per row the number of fields and each field's length and
 # value, then a trailer of 2 bytes. https://www.postgresql.org/docs/current/sql-copy.html#id-1.9.3.55.9.4

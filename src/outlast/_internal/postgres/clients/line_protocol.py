@@ -14,9 +14,9 @@ import re
 from collections.abc import Callable
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.history.op import Outcome
-from outlast.history.recorder import Recorder
+from outlast._internal.base.clock import now_ns
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.recorder import Recorder
 
 OPEN_MAX: Final = 256
 """The maximum number of attempts that one program may have in flight."""

@@ -10,7 +10,7 @@ from typing import Final
 
 from psycopg import pq
 
-from outlast.history.op import Outcome
+from outlast._internal.results.history.op import Outcome
 
 READ_ONLY: Final = "25006"
 UNIQUE_VIOLATION: Final = "23505"

@@ -1,6 +1,6 @@
 """Runs external load programs as workers, and records the operations that they report.
 
-    python -m outlast.plugins.postgres.clients.own_program CONFIG.json…
+    python -m outlast._internal.postgres.clients.own_program CONFIG.json…
 
 A program gets its connection settings from the environment: PGHOST, PGPORT, PGDATABASE, PGUSER, PGPASSFILE,
 PGTARGETSESSIONATTRS and PGCONNECT_TIMEOUT for libpq, and DATABASE_URL for other drivers. It reports operations in
@@ -26,17 +26,17 @@ from urllib.parse import quote, urlencode
 from psycopg import pq
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast._secrets import redacted_log, secrets_of_program
-from outlast.clock import now_ns
-from outlast.errors import ConfigError
-from outlast.history._heartbeat import Heartbeat, handle_signals
-from outlast.history.op import NONE, Outcome
-from outlast.history.recorder import Recorder
-from outlast.plugins.postgres.clients._connection_probe import probing_connections
-from outlast.plugins.postgres.clients.line_protocol import OPEN_MAX, LineRecorder
-from outlast.workloads import WORKLOADS
-from outlast.workloads.base import OwnProgram
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.secrets import redacted_log, secrets_of_program
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.base import OwnProgram
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.clients.connection_probe import probing_connections
+from outlast._internal.postgres.clients.line_protocol import OPEN_MAX, LineRecorder
+from outlast._internal.results.history.heartbeat import Heartbeat, handle_signals
+from outlast._internal.results.history.op import NONE, Outcome
+from outlast._internal.results.history.recorder import Recorder
 
 STARTED: Final = "command-started"
 ENDED: Final = "command-ended"

@@ -10,10 +10,10 @@ import signal
 import subprocess
 from typing import Final
 
-from outlast.clock import now_ns, seconds_between
-from outlast.history.op import Outcome
-from outlast.plugins.postgres.clients.own_program import ProgramWorker
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.clients.own_program import ProgramWorker
+from outlast._internal.results.history.op import Outcome
 
 PROGRESS_LINE: Final = re.compile(r"progress: ([0-9.]+) s, ([0-9.]+) tps")
 _TOTAL: Final = re.compile(r"number of transactions actually processed: ([0-9]+)")

@@ -14,9 +14,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.hosts.agent.syscalls import PRIVATE_PLACES
-from outlast.hosts.base import Host, Program
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.lab.hosts.agent.syscalls import PRIVATE_PLACES
+from outlast._internal.lab.hosts.base import Host, Program
 
 FILES_MAX: Final = 1000
 BYTES_MAX: Final = 32 << 20

@@ -19,12 +19,12 @@ from typing import Final
 
 from psycopg import OperationalError, pq
 
-from outlast.history.op import NEVER
-from outlast.plugins.postgres.clients.endpoints import ServerEndpoints
-from outlast.plugins.postgres.clients.outcome import error_text, is_local_commit
-from outlast.units import NS_PER_S
-from outlast.workloads.base import Invocation
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.workloads.base import Invocation
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.clients.endpoints import ServerEndpoints
+from outlast._internal.postgres.clients.outcome import error_text, is_local_commit
+from outlast._internal.results.history.op import NEVER
 
 STATEMENT_NAME: Final = b"op"
 

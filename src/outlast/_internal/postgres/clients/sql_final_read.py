@@ -11,21 +11,21 @@ from typing import Final
 import numpy as np
 import psycopg
 
-from outlast.clock import now_ns
-from outlast.errors import ClusterError
-from outlast.history.history import NO_TABLE, FinalRead, NodeContent
-from outlast.history.op import I64
-from outlast.history.wording import plural
-from outlast.plugins.postgres.servers._commits import FLUSHED_WRITE, commits_async
-from outlast.plugins.postgres.servers.timeline_marks import with_marked_timeline
-from outlast.plugins.postgres.servers.views import Connection, ServerView, server_view, timeline_starts
-from outlast.plugins.postgres.workloads.soak_rows import ROWS
-from outlast.plugins.postgres.workloads.sql import Audited, SendsSql
-from outlast.systems.base import Cluster, HasServers
-from outlast.systems.safety import ConfinesLoad
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled, scaled_deadline_ns, unscaled
-from outlast.workloads.traits import write_function
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns, unscaled
+from outlast._internal.base.wording import plural
+from outlast._internal.drill.workloads.traits import write_function
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.lab.interfaces.safety import ConfinesLoad
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.servers.commits import FLUSHED_WRITE, commits_async
+from outlast._internal.postgres.servers.timeline_marks import with_marked_timeline
+from outlast._internal.postgres.servers.views import Connection, ServerView, server_view, timeline_starts
+from outlast._internal.postgres.workloads.soak_rows import ROWS
+from outlast._internal.postgres.workloads.sql import Audited, SendsSql
+from outlast._internal.results.history.history import NO_TABLE, FinalRead, NodeContent
+from outlast._internal.results.history.op import I64
 
 READ_TIMEOUT_S: Final = 60.0
 CATCH_UP_TIMEOUT_S: Final = 60.0

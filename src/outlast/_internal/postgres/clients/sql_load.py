@@ -10,22 +10,22 @@ from typing import Final, Protocol, runtime_checkable
 import psycopg
 from psycopg.conninfo import make_conninfo
 
-from outlast.clock import now_ns
-from outlast.config import ClusterSpec, NodeSpec, WorkloadSpec
-from outlast.errors import ClusterError, UnavailableError
-from outlast.plugins.postgres.clients.client_timeouts import with_timeouts
-from outlast.plugins.postgres.servers.dsn import multi_host_dsn
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.plugins.postgres.servers.views import Connection
-from outlast.plugins.postgres.workloads.sql import NeedsSuperuser, OnReadOnly, Paced, SendsSql
-from outlast.routes.registry import carries_prepared, check_route, route
-from outlast.systems.base import Cluster, HasServers, Role
-from outlast.systems.credentials import PASSFILE
-from outlast.systems.remote import SESSION_QUERY_TIMEOUT_S, SESSION_RATE_PER_S, PinsSessions
-from outlast.systems.safety import ConfinesLoad
-from outlast.timeout_scaling import scaled, scaled_deadline_ns
-from outlast.workloads.base import LoadContext
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config import ClusterSpec, NodeSpec, WorkloadSpec
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.drill.workloads.base import LoadContext
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.lab.interfaces.base import Cluster, HasServers, Role
+from outlast._internal.lab.interfaces.credentials import PASSFILE
+from outlast._internal.lab.interfaces.remote import SESSION_QUERY_TIMEOUT_S, SESSION_RATE_PER_S, PinsSessions
+from outlast._internal.lab.interfaces.safety import ConfinesLoad
+from outlast._internal.lab.routes.registry import carries_prepared, check_route, route
+from outlast._internal.postgres.clients.client_timeouts import with_timeouts
+from outlast._internal.postgres.servers.dsn import multi_host_dsn
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.postgres.servers.views import Connection
+from outlast._internal.postgres.workloads.sql import NeedsSuperuser, OnReadOnly, Paced, SendsSql
 
 _PRIMARY_TIMEOUT_S: Final = 5.0
 _PRIMARY_POLL_S: Final = 0.25

@@ -26,21 +26,21 @@ from typing import Any, Final, Protocol, cast, runtime_checkable
 
 from psycopg import OperationalError, pq
 
-from outlast.clock import now_ns
-from outlast.errors import ConfigError
-from outlast.history._heartbeat import Heartbeat
-from outlast.history.op import NEVER, Outcome
-from outlast.history.recorder import Recorder
-from outlast.plugins.postgres.clients._connection_probe import probing_connections
-from outlast.plugins.postgres.clients.endpoints import endpoints
-from outlast.plugins.postgres.clients.outcome import READ_ONLY, error_text, outcome_of_error
-from outlast.plugins.postgres.clients.sql_client import STATEMENT_NAME, ClientState, Sockets, SqlClient
-from outlast.plugins.postgres.servers.restricted_functions import without
-from outlast.plugins.postgres.workloads.sql import Paced, SendsSql
-from outlast.units import NS_PER_S
-from outlast.workloads import WORKLOADS
-from outlast.workloads.base import Invocation, Options, Workload
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.base import Invocation, Options, Workload
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.clients.connection_probe import probing_connections
+from outlast._internal.postgres.clients.endpoints import endpoints
+from outlast._internal.postgres.clients.outcome import READ_ONLY, error_text, outcome_of_error
+from outlast._internal.postgres.clients.sql_client import STATEMENT_NAME, ClientState, Sockets, SqlClient
+from outlast._internal.postgres.servers.restricted_functions import without
+from outlast._internal.postgres.workloads.sql import Paced, SendsSql
+from outlast._internal.results.history.heartbeat import Heartbeat
+from outlast._internal.results.history.op import NEVER, Outcome
+from outlast._internal.results.history.recorder import Recorder
 
 TICK_NS: Final = 10_000_000
 """The minimum interval between checks of the deadlines, and so the resolution of timeouts and pauses."""

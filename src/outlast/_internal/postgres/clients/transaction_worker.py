@@ -20,14 +20,14 @@ from typing import Final
 
 from psycopg import OperationalError, pq
 
-from outlast.history.op import NO_ROW, Outcome
-from outlast.plugins.postgres.clients.outcome import error_text, outcome_of_error
-from outlast.plugins.postgres.clients.sql_client import ClientState, SqlClient
-from outlast.plugins.postgres.clients.sql_worker import SqlWorker
-from outlast.plugins.postgres.workloads.sql import TxnStep
-from outlast.units import parse_lsn
-from outlast.workloads.base import Invocation, Txn
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.units import parse_lsn
+from outlast._internal.drill.workloads.base import Invocation, Txn
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.clients.outcome import error_text, outcome_of_error
+from outlast._internal.postgres.clients.sql_client import ClientState, SqlClient
+from outlast._internal.postgres.clients.sql_worker import SqlWorker
+from outlast._internal.postgres.workloads.sql import TxnStep
+from outlast._internal.results.history.op import NO_ROW, Outcome
 
 CONFLICTS: Final = ("40001", "40P01")
 """Serialization failure and deadlock. These are normal results of isolation, so a client does not back off."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.datasets.base import RowBatch
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.postgres.datasets.base import RowBatch
 
 
 class HaTestDataset:

@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final
 from uuid import UUID, uuid5
 
-from outlast.plugins.postgres.datasets.base import RowBatch, batch
-from outlast.plugins.postgres.datasets.healthcare_columns import COLUMNS
+from outlast._internal.postgres.datasets.base import RowBatch, batch
+from outlast._internal.postgres.datasets.healthcare_columns import COLUMNS
 
 _KEY: Final = "uuid PRIMARY KEY DEFAULT gen_random_uuid()"
 _NAMESPACE: Final = UUID("6f6c6466-6173-5468-8561-6c7468636172")
@@ -182,7 +182,7 @@ class HealthcareDataset:
 
     def generated(self, rows: int, seed: int) -> Iterator[RowBatch]:
         """Yield generated rows for all eight tables."""
-        from outlast.plugins.postgres.datasets.healthcare_rows import (
+        from outlast._internal.postgres.datasets.healthcare_rows import (
             made,  # Imported late, because it loads numpy and most labs do not need it.
         )
 

@@ -16,8 +16,8 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
-from outlast.plugins.postgres.datasets.base import RowBatch
-from outlast.plugins.postgres.datasets.healthcare_columns import COLUMNS
+from outlast._internal.postgres.datasets.base import RowBatch
+from outlast._internal.postgres.datasets.healthcare_columns import COLUMNS
 
 U64 = npt.NDArray[np.uint64]
 BATCH_ROWS: Final = 20_000

@@ -8,17 +8,17 @@ from typing import Final
 
 import psycopg
 
-from outlast.clock import now_ns, seconds_between
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import ClusterError, ConfigError
-from outlast.plugins.postgres.datasets.base import Dataset, RowBatch
-from outlast.plugins.postgres.datasets.ha_test import HaTestDataset
-from outlast.plugins.postgres.datasets.healthcare import HealthcareDataset
-from outlast.plugins.postgres.datasets.shop import ShopDataset
-from outlast.plugins.postgres.section import DATASET
-from outlast.plugins.postgres.servers.views import Connection
-from outlast.systems.base import Cluster, HasServers, Progress
-from outlast.systems.system import check_dataset_rows
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.lab.interfaces.base import Cluster, HasServers, Progress
+from outlast._internal.lab.interfaces.system import check_dataset_rows
+from outlast._internal.postgres.datasets.base import Dataset, RowBatch
+from outlast._internal.postgres.datasets.ha_test import HaTestDataset
+from outlast._internal.postgres.datasets.healthcare import HealthcareDataset
+from outlast._internal.postgres.datasets.shop import ShopDataset
+from outlast._internal.postgres.section import DATASET
+from outlast._internal.postgres.servers.views import Connection
 
 DATASETS: Final[dict[str, Dataset]] = {
     dataset.name: dataset for dataset in (HealthcareDataset(), ShopDataset(), HaTestDataset())

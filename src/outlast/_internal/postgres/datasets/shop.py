@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.datasets.base import RowBatch, batch
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.postgres.datasets.base import RowBatch, batch
 
 _USERS: Final = (
     (1, "alice", "alice@example.com"),

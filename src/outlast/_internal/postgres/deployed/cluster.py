@@ -7,24 +7,24 @@ from functools import cached_property
 from itertools import count
 from typing import Any
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins._deployment.formats.settings import FileSettings
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.servers import ServerFiles, parameter_values
-from outlast.plugins.postgres._deployed.editor import DeployedEditor
-from outlast.plugins.postgres._deployed.proxies import (
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.deployment.formats.settings import FileSettings
+from outlast._internal.deployment.formats.standby_names import standby_names
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.servers import ServerFiles, parameter_values
+from outlast._internal.postgres.deployed.editor import DeployedEditor
+from outlast._internal.postgres.deployed.proxies import (
     DeployedHaproxyEditor,
     DeployedPgbouncerEditor,
     haproxy_section,
     pgbouncer_section,
 )
-from outlast.plugins.postgres._deployed.servers import (
+from outlast._internal.postgres.deployed.servers import (
     REPLAY_DELAY,
     DeployedServerEditor,
     longest_replay_delay,
 )
-from outlast.plugins.postgres.editing.postgresql_conf import STANDBY_NAMES
-from outlast.plugins.postgres.servers._standby_names import standby_names
+from outlast._internal.postgres.editing.postgresql_conf import STANDBY_NAMES
 
 
 class DeployedCluster:

@@ -6,10 +6,10 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Sequence
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins._deployment.formats.settings import Edit
-from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.formats.settings import Edit
+from outlast._internal.postgres.editing.editor import ConfigEditor, SettingsChange, Texts
 
 
 class DeployedEditor(ConfigEditor, ABC):

@@ -13,16 +13,16 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.plugins._deployment.formats.haproxy.words import seconds_of, time_of
-from outlast.plugins._deployment.formats.pgbouncer import with_general_setting
-from outlast.plugins._deployment.formats.settings import Edit
-from outlast.plugins._deployment.model.haproxy import CheckTiming, HaproxyBackend, HaproxyConfig
-from outlast.plugins._deployment.model.pgbouncer import PgbouncerConfig
-from outlast.plugins.postgres._deployed.editor import DeployedEditor
-from outlast.plugins.postgres.editing._haproxy_backends import edits_of_backends
-from outlast.plugins.postgres.editing._pgbouncer import PgbouncerEditor
-from outlast.plugins.postgres.editing.editor import SettingsChange, plain_value
-from outlast.plugins.postgres.editing.haproxy import HaproxyEditor
+from outlast._internal.deployment.formats.haproxy.words import seconds_of, time_of
+from outlast._internal.deployment.formats.pgbouncer import with_general_setting
+from outlast._internal.deployment.formats.settings import Edit
+from outlast._internal.deployment.model.haproxy import CheckTiming, HaproxyBackend, HaproxyConfig
+from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig
+from outlast._internal.postgres.deployed.editor import DeployedEditor
+from outlast._internal.postgres.editing.editor import SettingsChange, plain_value
+from outlast._internal.postgres.editing.haproxy import HaproxyEditor
+from outlast._internal.postgres.editing.haproxy_backends import edits_of_backends
+from outlast._internal.postgres.editing.pgbouncer import PgbouncerEditor
 
 _COUNT_MAX: Final = 1_000_000
 _TIME_MAX_S: Final = 86_400

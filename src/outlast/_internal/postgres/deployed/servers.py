@@ -6,13 +6,13 @@ import math
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from outlast.plugins._deployment.formats.conf_units import as_number
-from outlast.plugins._deployment.formats.settings import Edit, FileSettings
-from outlast.plugins._deployment.model.servers import parameter_values
-from outlast.plugins.postgres._deployed.editor import DeployedEditor
-from outlast.plugins.postgres.editing._parameters import changed_parameters
-from outlast.plugins.postgres.editing.editor import SettingsChange
-from outlast.plugins.postgres.editing.postgresql_conf import STANDBY_NAMES, PostgresqlEditor
+from outlast._internal.deployment.formats.conf_units import as_number
+from outlast._internal.deployment.formats.settings import Edit, FileSettings
+from outlast._internal.deployment.model.servers import parameter_values
+from outlast._internal.postgres.deployed.editor import DeployedEditor
+from outlast._internal.postgres.editing.editor import SettingsChange
+from outlast._internal.postgres.editing.parameters import changed_parameters
+from outlast._internal.postgres.editing.postgresql_conf import STANDBY_NAMES, PostgresqlEditor
 
 REPLAY_DELAY: Final = "max_standby_streaming_delay"
 

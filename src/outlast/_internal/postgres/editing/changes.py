@@ -12,20 +12,20 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.document import Document, Place, dotted
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import At, Source
-from outlast.config.overrides import apply_overrides, parse_override
-from outlast.config.serialise import to_document
-from outlast.config.snapshot import FileSnapshot
-from outlast.config.validate import validate
-from outlast.errors import ConfigError
-from outlast.history.assessment import ConfigChange
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins._deployment.formats.values import switch
-from outlast.plugins.postgres.editing.diff import unified_diff, with_text
-from outlast.plugins.postgres.editing.editor import (
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.document import Document, Place, dotted
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.base.config.overrides import apply_overrides, parse_override
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.config.snapshot import FileSnapshot
+from outlast._internal.base.config.validate import validate
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.formats.values import switch
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres.editing.diff import unified_diff, with_text
+from outlast._internal.postgres.editing.editor import (
     EDITORS,
     SYNC_PATHS,
     ConfigEditor,
@@ -35,8 +35,8 @@ from outlast.plugins.postgres.editing.editor import (
     plain_value,
     untested,
 )
-from outlast.plugins.postgres.system import PostgresSystem
-from outlast.systems.registry import system
+from outlast._internal.postgres.system import PostgresSystem
+from outlast._internal.results.history.assessment import ConfigChange
 
 ATTEMPTS_MAX: Final = 8
 """The most edits that are tried for one editor and one group of settings.

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.yaml_editing import with_values
-from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.yaml_editing import with_values
+from outlast._internal.postgres.editing.editor import ConfigEditor, SettingsChange, Texts
 
 
 class ClusterFileEditor(ConfigEditor):

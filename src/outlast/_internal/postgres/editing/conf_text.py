@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 
 from pydantic import JsonValue
 
-from outlast.config.importers.base import At, Source
-from outlast.plugins._deployment.formats.conf import with_assignment
-from outlast.plugins.postgres.editing.editor import Texts
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.deployment.formats.conf import with_assignment
+from outlast._internal.postgres.editing.editor import Texts
 
 
 def with_assignments(

@@ -14,11 +14,11 @@ from difflib import SequenceMatcher
 from pathlib import Path
 from typing import Final
 
-from outlast._secrets.suspects import may_be_near_secret
-from outlast.config.formats.text import decode
-from outlast.config.importers.base import is_secret, without_secrets
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.text_encoding import detect_encoding
+from outlast._internal.base.config.formats.text import decode
+from outlast._internal.base.config.importers.base import is_secret, without_secrets
+from outlast._internal.base.secrets.suspects import may_be_near_secret
+from outlast._internal.base.text_encoding import detect_encoding
+from outlast._internal.deployment.formats.errors import NotEditableError
 
 CONTEXT_LINES: Final = 3
 _UNPRINTABLE: Final = re.compile("[\udc80-\udcff\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u2028\u2029]")

@@ -10,11 +10,11 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import At, Source
-from outlast.config.snapshot import FileSnapshot
-from outlast.registry import Registry
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.base.config.snapshot import FileSnapshot
+from outlast._internal.base.registry import Registry
 
 PARAMETERS: Final[Path] = ("postgresql", "parameters")
 SYNC_PATHS: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_standbys",))

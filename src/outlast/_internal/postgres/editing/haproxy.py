@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.haproxy.parser import read_sections
-from outlast.plugins.postgres.editing._haproxy_backends import (
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.haproxy.parser import read_sections
+from outlast._internal.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, untested
+from outlast._internal.postgres.editing.haproxy_backends import (
     SERVER_OPTIONS,
     directive_text,
     edits_of_backends,
     option_text,
 )
-from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, untested
 
 _RELOAD: Final = untested(
     "Reload every HAProxy instance. Open sessions get the change only when they reconnect. If its unit has the usual "

@@ -7,13 +7,13 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.importers.base import At
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins._deployment.formats.haproxy.editor import add_line_before, set_arguments, set_option
-from outlast.plugins._deployment.formats.haproxy.sections import Line, Section
-from outlast.plugins._deployment.formats.settings import Edit
-from outlast.plugins.postgres.editing.editor import SettingsChange
-from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION
+from outlast._internal.base.config.importers.base import At
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.formats.haproxy.editor import add_line_before, set_arguments, set_option
+from outlast._internal.deployment.formats.haproxy.sections import Line, Section
+from outlast._internal.deployment.formats.settings import Edit
+from outlast._internal.postgres.editing.editor import SettingsChange
+from outlast._internal.postgres.routes.haproxy_spec import HAPROXY_SECTION
 
 SERVER_OPTIONS: Final = {
     **{name: name for name in ("inter", "fastinter", "downinter", "fall", "rise")},

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins.postgres.editing.editor import (
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.postgres.editing.editor import (
     EDITORS,
     ConfigEditor,
     SettingsChange,

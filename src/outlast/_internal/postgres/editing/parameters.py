@@ -10,7 +10,7 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.plugins.postgres.editing.editor import SettingsChange
+from outlast._internal.postgres.editing.editor import SettingsChange
 
 STANDBY_NAMES: Final = "synchronous_standby_names"
 NEED_RESTART: Final = re.compile(

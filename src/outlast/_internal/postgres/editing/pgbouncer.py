@@ -4,9 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.pgbouncer import with_general_setting
-from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value, untested
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.pgbouncer import with_general_setting
+from outlast._internal.postgres.editing.editor import (
+    ConfigEditor,
+    SettingsChange,
+    Texts,
+    plain_value,
+    untested,
+)
 
 
 class PgbouncerEditor(ConfigEditor):

@@ -5,17 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.conf import AUTO_CONF, parse_conf
-from outlast.plugins.postgres.editing._parameters import (
-    ANY_STANDBY,
-    NEED_RESTART,
-    changed_parameters,
-    flush_steps,
-)
-from outlast.plugins.postgres.editing._parameters import STANDBY_NAMES as STANDBY_NAMES
-from outlast.plugins.postgres.editing.conf_text import with_assignments
-from outlast.plugins.postgres.editing.editor import (
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.conf import AUTO_CONF, parse_conf
+from outlast._internal.postgres.editing.conf_text import with_assignments
+from outlast._internal.postgres.editing.editor import (
     EDITORS,
     PARAMETERS,
     ConfigEditor,
@@ -25,6 +18,13 @@ from outlast.plugins.postgres.editing.editor import (
     falls_back,
     untested,
 )
+from outlast._internal.postgres.editing.parameters import (
+    ANY_STANDBY,
+    NEED_RESTART,
+    changed_parameters,
+    flush_steps,
+)
+from outlast._internal.postgres.editing.parameters import STANDBY_NAMES as STANDBY_NAMES
 
 _NEVER_FALLS_BACK: Final = (
     "PostgreSQL never falls back to asynchronous replication by itself. To match the tested sync=on, your failover "

@@ -1,1 +1,1 @@
-"""Failure scenarios of an assessment, beyond ``failures.py``. ``selection`` picks those that suit a cluster."""
+"""The failure scenarios of an assessment. ``selection`` picks those that suit a cluster."""

@@ -7,11 +7,11 @@ from typing import Protocol
 
 from pydantic import JsonValue
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.plugins.postgres._failures.circumstances import Circumstances
-from outlast.plugins.postgres._failures.steps import Step
-from outlast.plugins.postgres.replication_mode import ReplicationMode
-from outlast.systems.assessment import FailureMode
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.postgres.failures.circumstances import Circumstances
+from outlast._internal.postgres.failures.steps import Step
+from outlast._internal.postgres.replication_mode import ReplicationMode
 
 
 class ClusterCatalog(Protocol):

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
+from outlast._internal.base.config.cluster import ClusterSpec
 
 CONNECTIONS_MAX: Final = 500
 """The most connection slots that an assessment occupies, because each connection costs a local process."""

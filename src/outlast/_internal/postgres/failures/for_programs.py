@@ -8,17 +8,17 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.drill import DrillSpec
-from outlast.config.loader import stored_drill
-from outlast.errors import UnavailableError
-from outlast.history.assessment import UntestedItem
-from outlast.plugins.postgres._endpoint import ENDPOINT, endpoint_of
-from outlast.plugins.postgres._failures.steps import START_S, WATCH_S, Step, step
-from outlast.routes.base import services_of
-from outlast.routes.registry import DEFAULT_ROUTE, with_route
-from outlast.systems.assessment import FailureMode, ProgramFailure
-from outlast.systems.registry import system
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.drill import DrillSpec
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.interfaces.assessment import FailureMode, ProgramFailure
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.routes.base import services_of
+from outlast._internal.lab.routes.registry import DEFAULT_ROUTE, with_route
+from outlast._internal.postgres.endpoint import ENDPOINT, endpoint_of
+from outlast._internal.postgres.failures.steps import START_S, WATCH_S, Step, step
+from outlast._internal.results.history.assessment import UntestedItem
 
 ALLOWANCE_S: Final = 30.0
 """If the user sets no RTO, a client program may recover this many seconds later than the cluster.

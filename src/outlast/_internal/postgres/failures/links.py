@@ -6,10 +6,10 @@ import math
 from dataclasses import replace
 from typing import Final
 
-from outlast.plugins.postgres._failures.catalog import ClusterCatalog
-from outlast.plugins.postgres._failures.sequences import sequence
-from outlast.plugins.postgres._failures.steps import START_S, WATCH_S, step
-from outlast.systems.assessment import FailureMode
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.postgres.failures.catalog import ClusterCatalog
+from outlast._internal.postgres.failures.sequences import sequence
+from outlast._internal.postgres.failures.steps import START_S, WATCH_S, step
 
 _UP_S: Final = 3
 """The seconds between two network cuts. It is short, so that the cluster has not recovered from the first cut."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple
 
-from outlast.history.assessment import UntestedItem
-from outlast.plugins.postgres._failures import links, sequences, serving, wal
-from outlast.plugins.postgres._failures.catalog import ClusterCatalog
-from outlast.systems.assessment import FailureMode
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.postgres.failures import links, sequences, serving, wal
+from outlast._internal.postgres.failures.catalog import ClusterCatalog
+from outlast._internal.results.history.assessment import UntestedItem
 
 STALE_QUORUM: Final = "quorum-stale-standby"
 STALE_NODE: Final = "stale-node-boots-first"

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.plugins.postgres._failures.catalog import ClusterCatalog
-from outlast.plugins.postgres._failures.steps import START_S, WATCH_S, Step, step
-from outlast.systems.assessment import FailureMode
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.postgres.failures.catalog import ClusterCatalog
+from outlast._internal.postgres.failures.steps import START_S, WATCH_S, Step, step
 
 _DARK_S: Final = 3
 """The seconds from the power failure until the stale node, which was shut down earlier, starts again."""

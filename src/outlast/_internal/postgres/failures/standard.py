@@ -14,24 +14,24 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.clusters.capability_stub import unstarted
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.config.loader import stored_drill
-from outlast.history.assessment import UntestedItem
-from outlast.plugins.postgres._failures.circumstances import Circumstances, stated_circumstances
-from outlast.plugins.postgres._failures.selection import further_failures
-from outlast.plugins.postgres._failures.steps import BRIEF_S as BRIEF_S
-from outlast.plugins.postgres._failures.steps import RATE_PER_S as RATE_PER_S
-from outlast.plugins.postgres._failures.steps import START_S as START_S
-from outlast.plugins.postgres._failures.steps import WATCH_S as WATCH_S
-from outlast.plugins.postgres._failures.steps import Step as Step
-from outlast.plugins.postgres._failures.steps import step as step
-from outlast.plugins.postgres.replication_mode import ReplicationMode
-from outlast.routes.base import DelaysClients, services_of
-from outlast.routes.registry import ROUTES
-from outlast.systems.assessment import FailureMode
-from outlast.systems.registry import system
-from outlast.units import parse_duration_s
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.base.units import parse_duration_s
+from outlast._internal.lab.clusters.capability_stub import unstarted
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.routes.base import DelaysClients, services_of
+from outlast._internal.lab.routes.registry import ROUTES
+from outlast._internal.postgres.failures.circumstances import Circumstances, stated_circumstances
+from outlast._internal.postgres.failures.selection import further_failures
+from outlast._internal.postgres.failures.steps import BRIEF_S as BRIEF_S
+from outlast._internal.postgres.failures.steps import RATE_PER_S as RATE_PER_S
+from outlast._internal.postgres.failures.steps import START_S as START_S
+from outlast._internal.postgres.failures.steps import WATCH_S as WATCH_S
+from outlast._internal.postgres.failures.steps import Step as Step
+from outlast._internal.postgres.failures.steps import step as step
+from outlast._internal.postgres.replication_mode import ReplicationMode
+from outlast._internal.results.history.assessment import UntestedItem
 
 BLIP_S: Final = (1, 5)
 """The lower and upper bound, in seconds, for the brief network outage that a cluster is expected to tolerate."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from outlast.history.assessment import UntestedItem
-from outlast.plugins.postgres._failures.catalog import ClusterCatalog
-from outlast.plugins.postgres._failures.steps import BRIEF_S, RATE_PER_S, START_S, WATCH_S, Step, step
-from outlast.systems.assessment import FailureMode
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.postgres.failures.catalog import ClusterCatalog
+from outlast._internal.postgres.failures.steps import BRIEF_S, RATE_PER_S, START_S, WATCH_S, Step, step
+from outlast._internal.results.history.assessment import UntestedItem
 
 USUAL_BYTES_PER_S: Final = 4096
 """The approximate WAL rate of the clients in most failure scenarios."""

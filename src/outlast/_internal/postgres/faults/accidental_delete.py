@@ -13,14 +13,14 @@ from collections.abc import Mapping
 from datetime import UTC
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, Fault, Injection, Param
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows
-from outlast.plugins.postgres.servers.bootstrap import identifier
-from outlast.systems.base import Cluster
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, Param
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.postgres.faults.sql_fault import SqlFault, one_row, rows
+from outlast._internal.postgres.servers.bootstrap import identifier
 
 NAME: Final = "mistake"
 STATEMENTS: Final = {"delete": "DELETE FROM {}", "truncate": "TRUNCATE {}", "drop": "DROP TABLE {}"}

@@ -10,16 +10,16 @@ import random
 from collections.abc import Mapping
 from typing import Final, get_args
 
-from outlast.errors import ClusterError, ConfigError, HostError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.plugins.postgres.backups import backups
-from outlast.plugins.postgres.backups.backup import Kind, Repository
-from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows
-from outlast.plugins.postgres.servers.views import IS_STANDBY
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError, ConfigError, HostError
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, Mechanism, Param
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.postgres.backups import backups
+from outlast._internal.postgres.backups.backup import Kind, Repository
+from outlast._internal.postgres.faults.sql_fault import SqlFault, one_row, rows
+from outlast._internal.postgres.servers.views import IS_STANDBY
+from outlast._internal.results.history.history import Ending
 
 SILENT: Final = "/bin/true"
 """An archive_command that reports success without storing anything."""

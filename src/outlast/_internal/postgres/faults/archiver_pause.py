@@ -8,17 +8,17 @@ import signal
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.faults.base import Fault, Injection
-from outlast.faults.process.process_signal import ProcessSignal
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.plugins.postgres._failures.circumstances import archives
-from outlast.plugins.postgres.faults._servers import OnServers, host_pids
-from outlast.plugins.postgres.faults.sql_fault import rows
-from outlast.plugins.postgres.servers.settings import server_parameters
-from outlast.systems._sealed_hosts import HasSealedHosts
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults.base import Fault, Injection
+from outlast._internal.drill.faults.process.process_signal import ProcessSignal
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts
+from outlast._internal.postgres.failures.circumstances import archives
+from outlast._internal.postgres.faults.servers import OnServers, host_pids
+from outlast._internal.postgres.faults.sql_fault import rows
+from outlast._internal.postgres.servers.settings import server_parameters
 
 _ARCHIVER: Final = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'archiver'"
 _TITLE: Final = re.compile(r": archiver\s*($|archiving |last was |failed on )")

@@ -6,12 +6,12 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.faults.base import Effect, Fault, Injection, pids_of
-from outlast.history.documents import JSON
-from outlast.history.wording import plural
-from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows
-from outlast.systems.base import Cluster
-from outlast.systems.safety import ConfinesLoad
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.wording import plural
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, pids_of
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.safety import ConfinesLoad
+from outlast._internal.postgres.faults.sql_fault import SqlFault, rows
 
 # Superuser connections are excluded, because the cluster manager and Outlast use them.
 _CLIENTS: Final = """

@@ -15,20 +15,20 @@ from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
-from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param
-from outlast.faults.scope import Scope
-from outlast.files import write_atomic
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.hosts.base import Host, Lab
-from outlast.hosts.certificates import AUTHORITY_PEM, HOST_PEM, POSTGRES_PEM, TRUSTED, Authority
-from outlast.plugins.postgres.routes import pgbouncer
-from outlast.plugins.postgres.servers.dsn import SSL_REQUEST
-from outlast.plugins.postgres.servers.server import postmaster_pids
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.systems.base import Cluster
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, Mechanism, Param
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.hosts.base import Host, Lab
+from outlast._internal.lab.hosts.certificates import AUTHORITY_PEM, HOST_PEM, POSTGRES_PEM, TRUSTED, Authority
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.postgres.routes import pgbouncer
+from outlast._internal.postgres.servers.dsn import SSL_REQUEST
+from outlast._internal.postgres.servers.server import postmaster_pids
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.results.history.history import Ending
 
 HANDSHAKE_TIMEOUT_S: Final = 2.0
 

@@ -7,15 +7,15 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.faults.base import Effect, Fault, Injection
-from outlast.faults.process.agent_fault import AgentFault
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.plugins.postgres.faults._servers import OnServers
-from outlast.plugins.postgres.faults.sql_fault import one_row, rows
-from outlast.systems._sealed_hosts import HasSealedHosts
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults.base import Effect, Fault, Injection
+from outlast._internal.drill.faults.process.agent_fault import AgentFault
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts
+from outlast._internal.postgres.faults.servers import OnServers
+from outlast._internal.postgres.faults.sql_fault import one_row, rows
 
 _REFUSALS: Final = ("too many clients", "remaining connection slots are reserved", "timeout", "timed out")
 
@@ -28,7 +28,7 @@ class ConnectionsExhausted(OnServers, AgentFault):
     """
 
     name = "connections_exhausted"
-    module = "outlast.plugins.postgres.faults.host_agents"
+    module = "outlast._internal.postgres.faults.host_agents"
     about = "use up all connection slots on a server, so that new clients are rejected"
     scope = Scope.SERVERS
 

@@ -1,4 +1,4 @@
-"""The programs that PostgreSQL's faults run on a host; see ``outlast.faults.process.host_agents``."""
+"""The programs that PostgreSQL's faults run on a host; see ``drill.faults.process.host_agents``."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import sys
 import time
 from pathlib import Path
 
-from outlast.faults.process.host_agents import exit_cleanly, send_signal
+from outlast._internal.drill.faults.process.host_agents import exit_cleanly, send_signal
 
 
 def guard_replay() -> int:

@@ -7,20 +7,20 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import HostError, StalledError
-from outlast.faults.base import Effect, End, Fault, Injection
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.hosts.base import Program
-from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.faults._servers import leave_running
-from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows
-from outlast.plugins.postgres.servers.seed import SUPERUSER
-from outlast.systems._sealed_hosts import HasSealedHosts
-from outlast.systems.base import Cluster
-from outlast.systems.credentials import PASSFILE
-from outlast.systems.wait import wait_for
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError, StalledError
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.credentials import PASSFILE
+from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.postgres.faults.servers import leave_running
+from outlast._internal.postgres.faults.sql_fault import SqlFault, rows
+from outlast._internal.postgres.servers.seed import SUPERUSER
+from outlast._internal.results.history.history import Ending
 
 _HOLDER: Final = """
 SELECT pid, backend_xid IS NOT NULL AND backend_xmin IS NOT NULL FROM pg_stat_activity WHERE application_name = %s

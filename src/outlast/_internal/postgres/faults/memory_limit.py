@@ -10,14 +10,14 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.faults.base import Effect, Fault, Injection, Param, number
-from outlast.faults.process.agent_fault import AgentFault
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.plugins.postgres.faults._servers import OnServers
-from outlast.plugins.postgres.faults.sql_fault import SqlError, one_row
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, Param, number
+from outlast._internal.drill.faults.process.agent_fault import AgentFault
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.postgres.faults.servers import OnServers
+from outlast._internal.postgres.faults.sql_fault import SqlError, one_row
 
 MIB: Final = 1024 * 1024
 _ASK: Final = "SELECT length(repeat('x', %s))"

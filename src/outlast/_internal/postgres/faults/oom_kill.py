@@ -13,18 +13,27 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, pids_of
-from outlast.faults.host.host_state import bring_back
-from outlast.faults.process.process_signal import find
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.history.wording import plural
-from outlast.hosts.base import Ability
-from outlast.plugins.postgres.faults.sql_fault import rows
-from outlast.plugins.postgres.servers.server_group import POSTMASTER
-from outlast.systems.base import Cluster, HasServers, Killable
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.base.wording import plural
+from outlast._internal.drill.faults.base import (
+    Effect,
+    End,
+    Fault,
+    Injection,
+    Mechanism,
+    Param,
+    number,
+    pids_of,
+)
+from outlast._internal.drill.faults.host.host_state import bring_back
+from outlast._internal.drill.faults.process.process_signal import find
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.hosts.base import Ability
+from outlast._internal.lab.interfaces.base import Cluster, HasServers, Killable
+from outlast._internal.postgres.faults.sql_fault import rows
+from outlast._internal.postgres.servers.server_group import POSTMASTER
+from outlast._internal.results.history.history import Ending
 
 MIB: Final = 1024 * 1024
 LEAST_BYTES: Final = 32 * MIB

@@ -12,12 +12,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, of_target
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, Mechanism, Param, of_target
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.postgres.faults.sql_fault import SqlFault, one_row, rows
+from outlast._internal.results.history.history import Ending
 
 PAGE_BYTES: Final = 8192
 HEADER_BYTES: Final = 24

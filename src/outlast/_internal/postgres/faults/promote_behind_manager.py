@@ -6,15 +6,15 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.faults.base import Effect, End, Fault, Injection, of_target
-from outlast.faults.host.host_state import bring_back
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
-from outlast.plugins.postgres.servers.views import IS_STANDBY
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, of_target
+from outlast._internal.drill.faults.host.host_state import bring_back
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
+from outlast._internal.postgres.servers.views import IS_STANDBY
+from outlast._internal.results.history.history import Ending
 
 
 class PromoteBehindManager(SqlFault):

@@ -8,13 +8,13 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.faults.base import Effect, Fault, Injection
-from outlast.faults.scope import Scope
-from outlast.plugins.postgres.faults.long_transaction import LongTransaction
-from outlast.plugins.postgres.faults.sql_fault import rows
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults.base import Effect, Fault, Injection
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.faults.long_transaction import LongTransaction
+from outlast._internal.postgres.faults.sql_fault import rows
 
 LOCK_TIMEOUT_S: Final = 5.0
 _TABLE: Final = "information_schema.sql_parts"

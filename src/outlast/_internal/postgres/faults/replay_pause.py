@@ -15,17 +15,17 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.faults.base import Effect, End, Fault, Injection, of_target, pids_of
-from outlast.faults.process.agent_fault import LOG, agents, end_agent
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.hosts.base import Host, Program
-from outlast.plugins.postgres.faults._servers import host_pids, leave_running
-from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, of_target, pids_of
+from outlast._internal.drill.faults.process.agent_fault import LOG, agents, end_agent
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.faults.servers import host_pids, leave_running
+from outlast._internal.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
+from outlast._internal.results.history.history import Ending
 
 AGAIN_S: Final = 0.05
 END_TIMEOUT_S: Final = 5.0
@@ -85,7 +85,7 @@ class ReplayPause(SqlFault):
         for target in injection.targets:
             pids = pids_of(injection, "startup", target)
             await leave_running(cluster, target, name, _HOLD)
-            argv = ["outlast.plugins.postgres.faults.host_agents:guard_replay", *map(str, pids)]
+            argv = ["outlast._internal.postgres.faults.host_agents:guard_replay", *map(str, pids)]
             await cluster.lab.hosts[target].spawn(Program(name, argv, LOG, module=True, host_time=False))
             await wait_for(
                 partial(_stop_if_paused, cluster, target, pids),

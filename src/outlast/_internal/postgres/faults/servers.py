@@ -6,11 +6,11 @@ from typing import Final
 
 import psycopg
 
-from outlast.errors import HostError
-from outlast.faults.base import Fault
-from outlast.faults.journal import TargetError
-from outlast.systems._sealed_hosts import HasSealedHosts
-from outlast.systems.base import Cluster, HasServers
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults.base import Fault
+from outlast._internal.drill.faults.journal import TargetError
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts
 
 _DETACH: Final = """
 SELECT set_config('application_name', %s, false), set_config(name, '0', false)

@@ -6,16 +6,16 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.faults.base import Effect, End, Fault, Injection, of_target
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
-from outlast.plugins.postgres.servers.views import IS_STANDBY
-from outlast.systems import operator_log
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, of_target
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces import operator_log
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
+from outlast._internal.postgres.servers.views import IS_STANDBY
+from outlast._internal.results.history.history import Ending
 
 DROP_TIMEOUT_S: Final = 5.0
 UNDEFINED_OBJECT: Final = "42704"

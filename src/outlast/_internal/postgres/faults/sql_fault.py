@@ -7,13 +7,13 @@ from typing import Any, Final
 
 import psycopg
 
-from outlast.errors import HostError
-from outlast.faults.base import Mechanism
-from outlast.faults.scope import Scope
-from outlast.plugins.postgres.faults._servers import OnServers
-from outlast.plugins.postgres.faults._servers import SqlError as SqlError
-from outlast.systems.base import Cluster, HasServers
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.faults.base import Mechanism
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.postgres.faults.servers import OnServers
+from outlast._internal.postgres.faults.servers import SqlError as SqlError
 
 TIMEOUT_S: Final = 5.0
 

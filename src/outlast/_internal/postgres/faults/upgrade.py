@@ -9,19 +9,19 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final
 
-from outlast.clusters.lookup import write_spec
-from outlast.config import ClusterSpec
-from outlast.errors import HostError, UnavailableError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, flag, number
-from outlast.faults.scope import Scope
-from outlast.history._features import FeatureKind
-from outlast.history.documents import JSON
-from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.faults.sql_fault import one_row
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers.upgradable import Upgradable
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, Mechanism, Param, flag, number
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.clusters.lookup import write_spec
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_until_ready
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.postgres.faults.sql_fault import one_row
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers.upgradable import Upgradable
+from outlast._internal.results.history.features import FeatureKind
 
 UNFINISHED: Final = "upgrading"
 """The name of a marker file that exists in the lab's directory while an upgrade may have nodes stopped."""

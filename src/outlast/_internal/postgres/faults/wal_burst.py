@@ -10,16 +10,16 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.faults.base import Effect, Fault, Injection, Param, number, of_target
-from outlast.faults.disk.disk_full import free_bytes
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.history.wording import plural
-from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
-from outlast.systems._sealed_hosts import HasSealedHosts
-from outlast.systems.base import Cluster
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.wording import plural
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, Param, number, of_target
+from outlast._internal.drill.faults.disk.disk_full import free_bytes
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts
+from outlast._internal.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
 
 COUNT_MAX: Final = 64
 SEGMENT_BYTES: Final = 16 * 1024 * 1024

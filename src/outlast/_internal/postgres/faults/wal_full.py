@@ -6,14 +6,14 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, pids_of
-from outlast.faults.disk.disk_full import DiskFull
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.plugins.postgres.faults._servers import host_pids
-from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, Mechanism, pids_of
+from outlast._internal.drill.faults.disk.disk_full import DiskFull
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.postgres.faults.servers import host_pids
+from outlast._internal.postgres.faults.sql_fault import SqlFault, one_row, rows
 
 SEGMENTS_MAX: Final = 64
 """The maximum number of WAL switches that the fault forces.

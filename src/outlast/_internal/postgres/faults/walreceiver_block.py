@@ -16,18 +16,28 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HostError, StalledError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target, pids_of
-from outlast.faults.probes import pause_ended
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.history.wording import plural
-from outlast.plugins.postgres.faults._servers import host_pids
-from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows
-from outlast.systems.base import Cluster, HasLogs, Role
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import unscaled
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError, StalledError
+from outlast._internal.base.timeout_scaling import unscaled
+from outlast._internal.base.wording import plural
+from outlast._internal.drill.faults.base import (
+    Effect,
+    End,
+    Fault,
+    Injection,
+    Mechanism,
+    Param,
+    number,
+    of_target,
+    pids_of,
+)
+from outlast._internal.drill.faults.probes import pause_ended
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster, HasLogs, Role
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.faults.servers import host_pids
+from outlast._internal.postgres.faults.sql_fault import SqlFault, rows
+from outlast._internal.results.history.history import Ending
 
 _RECEIVER: Final = "SELECT pid FROM pg_stat_wal_receiver WHERE pid IS NOT NULL"
 _WAITERS: Final = """

@@ -10,12 +10,12 @@ import asyncio
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import ClusterError
-from outlast.history._features import FeatureKind, FeatureState
-from outlast.plugins.postgres._archive_commands import stores_nothing
-from outlast.plugins.postgres._features.primary import PrimarySession
-from outlast.timeout_scaling import scaled_deadline_ns
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled_deadline_ns
+from outlast._internal.postgres.archive_commands import stores_nothing
+from outlast._internal.postgres.features.primary import PrimarySession
+from outlast._internal.results.history.features import FeatureKind, FeatureState
 
 RETRY_WAIT_S: Final = 65.0
 """The minute that a failing archiver sleeps if no new WAL file wakes it, plus a margin."""

@@ -7,11 +7,11 @@ from typing import Any, Final
 
 import psycopg
 
-from outlast.config import ClusterSpec
-from outlast.plugins.postgres.servers.restricted_functions import allowed_rows
-from outlast.plugins.postgres.servers.views import Connection, within
-from outlast.plugins.postgres.servers.wal_consumers import STANDBYS
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.postgres.servers.restricted_functions import allowed_rows
+from outlast._internal.postgres.servers.views import Connection, within
+from outlast._internal.postgres.servers.wal_consumers import STANDBYS
 
 TIMEOUT_S: Final = 5.0
 _DENIALS: Final = (

@@ -11,15 +11,15 @@ from typing import Final
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.clock import deadline_ns, now_ns
-from outlast.config import ClusterSpec
-from outlast.history._features import FeatureKind, FeatureState
-from outlast.plugins.postgres._features.primary import TIMEOUT_S, PrimarySession
-from outlast.plugins.postgres.servers import views
-from outlast.plugins.postgres.servers.remote_probe import one_line
-from outlast.routes.registry import routes
-from outlast.systems.base import Cluster, Role
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import deadline_ns, now_ns
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces.base import Cluster, Role
+from outlast._internal.lab.routes.registry import routes
+from outlast._internal.postgres.features.primary import TIMEOUT_S, PrimarySession
+from outlast._internal.postgres.servers import views
+from outlast._internal.postgres.servers.remote_probe import one_line
+from outlast._internal.results.history.features import FeatureKind, FeatureState
 
 START_MARGIN_S: Final = 2.0
 POLL_S: Final = 0.5

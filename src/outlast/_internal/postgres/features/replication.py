@@ -6,16 +6,16 @@ from collections.abc import Collection
 from dataclasses import replace
 from typing import Final
 
-from outlast.history._features import FeatureKind, FeatureState
-from outlast.history.wording import plural
-from outlast.plugins.postgres._features.primary import PrimarySession
-from outlast.plugins.postgres.servers import views
-from outlast.plugins.postgres.servers._standby_names import standby_names
-from outlast.plugins.postgres.servers.probed import durability
-from outlast.plugins.postgres.servers.restricted_functions import REPLICATION, known_refused
-from outlast.plugins.postgres.servers.wal_consumers import SENDERS
-from outlast.plugins.postgres.workloads.cdc.names import SLOT
-from outlast.units import parse_lsn
+from outlast._internal.base.units import parse_lsn
+from outlast._internal.base.wording import plural
+from outlast._internal.deployment.formats.standby_names import standby_names
+from outlast._internal.postgres.features.primary import PrimarySession
+from outlast._internal.postgres.servers import views
+from outlast._internal.postgres.servers.probed import durability
+from outlast._internal.postgres.servers.restricted_functions import REPLICATION, known_refused
+from outlast._internal.postgres.servers.wal_consumers import SENDERS
+from outlast._internal.postgres.workloads.cdc.names import SLOT
+from outlast._internal.results.history.features import FeatureKind, FeatureState
 
 _SYNC_STATES: Final = f"SELECT sync_state FROM {SENDERS} AS senders"
 # The rows are JSON because the columns differ between versions.

@@ -12,14 +12,14 @@ from typing import cast
 
 import psycopg
 
-from outlast.errors import ClusterError, HostError
-from outlast.history._features import FeatureKind, FeatureState
-from outlast.plugins.postgres._features import archiving, read_ports, replication
-from outlast.plugins.postgres._features.primary import TIMEOUT_S, PrimarySession
-from outlast.plugins.postgres.servers.probed import ProbedServers
-from outlast.plugins.postgres.servers.remote_probe import one_line
-from outlast.systems.base import Cluster, HasPrimary
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces.base import Cluster, HasPrimary
+from outlast._internal.postgres.features import archiving, read_ports, replication
+from outlast._internal.postgres.features.primary import TIMEOUT_S, PrimarySession
+from outlast._internal.postgres.servers.probed import ProbedServers
+from outlast._internal.postgres.servers.remote_probe import one_line
+from outlast._internal.results.history.features import FeatureKind, FeatureState
 
 
 class FeaturedServers(ProbedServers):

@@ -11,11 +11,11 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
-from outlast.config import ClusterSpec
-from outlast.hosts.runtimes import NETNS
-from outlast.plugins.postgres._own_data.script import NAME, SqlScript, SqlStatement, unquoted
-from outlast.plugins.postgres._own_data.section import DATA, EXTENSION_NAME
-from outlast.plugins.postgres._own_data.source import DataFile, stamp
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.lab.hosts.runtimes import NETNS
+from outlast._internal.postgres.own_data.script import NAME, SqlScript, SqlStatement, unquoted
+from outlast._internal.postgres.own_data.section import DATA, EXTENSION_NAME
+from outlast._internal.postgres.own_data.source import DataFile, stamp
 
 CONNECT: Final = r"\\c(?:onnect)?(?:\s+|$)(?:-reuse-previous=on\s+)?(.*?);?$"
 ENCODING: Final = r"\\encoding\s+'?([\w-]+)'?$"

@@ -6,9 +6,9 @@ import re
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.plugins.postgres._own_data.check import ENCODING
-from outlast.plugins.postgres._own_data.script import NAME, SqlStatement, unquoted
-from outlast.plugins.postgres.servers.bootstrap import identifier
+from outlast._internal.postgres.own_data.check import ENCODING
+from outlast._internal.postgres.own_data.script import NAME, SqlStatement, unquoted
+from outlast._internal.postgres.servers.bootstrap import identifier
 
 _SKIPPED: Final = {
     r"(?:CREATE|ALTER|DROP|COMMENT\s+ON)\s+SUBSCRIPTION\b": "subscriptions",

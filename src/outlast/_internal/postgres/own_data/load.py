@@ -16,23 +16,23 @@ from typing import Any, Final
 import psycopg
 from psycopg.pq import TransactionStatus
 
-from outlast._secrets import redacted_log
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters.health import wait_until_whole
-from outlast.errors import ClusterError, ConfigError, UnavailableError
-from outlast.plugins.postgres._own_data.check import CONNECT, refuse_unsupported
-from outlast.plugins.postgres._own_data.fitting import LabFitting
-from outlast.plugins.postgres._own_data.script import SqlScript, SqlStatement
-from outlast.plugins.postgres._own_data.section import DATA, EXTENSIONS
-from outlast.plugins.postgres._own_data.source import FILE_TIMEOUT_S, DataFile, raw
-from outlast.plugins.postgres.builds._extensions import extension_advice
-from outlast.plugins.postgres.builds.install import OLDEST_MAJOR
-from outlast.plugins.postgres.section import DATASET
-from outlast.plugins.postgres.servers.bootstrap import identifier, literal
-from outlast.plugins.postgres.servers.views import Connection, fetch_within, within
-from outlast.systems.base import Cluster, HasPrimary, HasServers, Progress
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
+from outlast._internal.base.secrets import redacted_log
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.clusters.health import wait_until_whole
+from outlast._internal.lab.interfaces.base import Cluster, HasPrimary, HasServers, Progress
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.builds.extensions import extension_advice
+from outlast._internal.postgres.builds.install import OLDEST_MAJOR
+from outlast._internal.postgres.own_data.check import CONNECT, refuse_unsupported
+from outlast._internal.postgres.own_data.fitting import LabFitting
+from outlast._internal.postgres.own_data.script import SqlScript, SqlStatement
+from outlast._internal.postgres.own_data.section import DATA, EXTENSIONS
+from outlast._internal.postgres.own_data.source import FILE_TIMEOUT_S, DataFile, raw
+from outlast._internal.postgres.section import DATASET
+from outlast._internal.postgres.servers.bootstrap import identifier, literal
+from outlast._internal.postgres.servers.views import Connection, fetch_within, within
 
 CATCH_UP_TIMEOUT_S: Final = 120.0
 """The time that standbys get to catch up, in addition to twice the time that loading took."""

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.plugins.postgres._own_data.source import DataFile, raw
+from outlast._internal.postgres.own_data.source import DataFile, raw
 
 NAME: Final = r'(?:"(?:[^"]|"")+"|[\w$]+)'
 COPY: Final = rf"COPY\s+(?:{NAME}\.)*{NAME}\s*(?:\((?:\"[^\"]*\"|[^\")])*\)\s*)?FROM\s+STDIN\b"

@@ -7,8 +7,8 @@ from typing import Annotated, Final
 
 from pydantic import AfterValidator, BeforeValidator
 
-from outlast.config.builds import BuildPath
-from outlast.config.sections import ClusterSection
+from outlast._internal.base.config.builds import BuildPath
+from outlast._internal.base.config.sections import ClusterSection
 
 EXTENSION_NAME: Final = r"\w[\w.-]{0,62}"
 

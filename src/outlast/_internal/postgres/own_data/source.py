@@ -16,10 +16,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.builds.install import NEWEST_MAJOR, installed
-from outlast.text_encoding import SAVE_AS_UTF8, detect_encoding
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.text_encoding import SAVE_AS_UTF8, detect_encoding
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.postgres.builds.install import NEWEST_MAJOR, installed
 
 FILE_TIMEOUT_S: Final = 3600.0
 _LIST_TIMEOUT_S: Final = 60.0

@@ -1,4 +1,4 @@
-# Causes in the clients, proxies and poolers. The format is in checkers/causes/rules.py.
+# Causes in the clients, proxies and poolers. The format is in results/checkers/causes/rules.py.
 # HAProxy prints each change twice; only the line that begins with the message has a time.
 # The backend for writes is named write, unless the user's own file runs.
 changes:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.hosts.base import PublishedPort
-from outlast.plugins.postgres.servers.dsn import multi_host_dsn
-from outlast.systems.base import Role, RouteView
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.hosts.base import PublishedPort
+from outlast._internal.lab.interfaces.base import Role, RouteView
+from outlast._internal.postgres.servers.dsn import multi_host_dsn
 
 ROLES: Final[Mapping[Role, str]] = {Role.PRIMARY: "read-write", Role.STANDBY: "prefer-standby"}
 """The libpq ``target_session_attrs`` for each role that a route can lead to.

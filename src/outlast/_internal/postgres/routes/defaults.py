@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from dataclasses import asdict
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, ServiceSpec
-from outlast.plugins.postgres.routes.haproxy import config_text
-from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec
-from outlast.plugins.postgres.routes.pgbouncer import pgbouncer_config
-from outlast.plugins.postgres.section import PGBOUNCER_SECTION
-from outlast.systems.base import Role
-from outlast.systems.defaults import DefaultsTable, RenderedSettings, assignments
+from outlast._internal.base.config.cluster import ClusterSpec, ServiceSpec
+from outlast._internal.lab.interfaces.base import Role
+from outlast._internal.lab.interfaces.defaults import DefaultsTable, RenderedSettings, assignments
+from outlast._internal.postgres.routes.haproxy import config_text
+from outlast._internal.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec
+from outlast._internal.postgres.routes.pgbouncer import pgbouncer_config
+from outlast._internal.postgres.section import PGBOUNCER_SECTION
 
 _HAPROXY_FAILOVER: Final = {
     "on-marked-down": "",

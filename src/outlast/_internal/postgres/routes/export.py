@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, ServiceSpec
-from outlast.plugins.postgres.routes.haproxy import config_text
-from outlast.plugins.postgres.routes.pgbouncer import pgbouncer_config
-from outlast.systems.base import HasHealthChecks, Role
-from outlast.systems.registry import system
+from outlast._internal.base.config.cluster import ClusterSpec, ServiceSpec
+from outlast._internal.lab.interfaces.base import HasHealthChecks, Role
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres.routes.haproxy import config_text
+from outlast._internal.postgres.routes.pgbouncer import pgbouncer_config
 
 USERLIST: Final = "/etc/pgbouncer/userlist.txt"
 _NO_HEALTH_CHECK: Final = (

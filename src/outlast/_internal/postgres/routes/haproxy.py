@@ -16,26 +16,33 @@ from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec, preferred_nodes
-from outlast.errors import ClusterError
-from outlast.files import last_lines
-from outlast.hosts import certificates
-from outlast.hosts.base import Host, Program, PublishedPort
-from outlast.plugins.postgres.routes.connection import view
-from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
-from outlast.plugins.postgres.routes.health import CheckedNode, HealthConfig
-from outlast.plugins.postgres.servers.route_health import answers_query
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.routes.base import services_of
-from outlast.systems import http
-from outlast.systems.base import Cluster, HasHealthChecks, HealthCheck, OutageModel, Role, RouteView
-from outlast.systems.credentials import PASSFILE
-from outlast.systems.on_demand import on_demand
-from outlast.systems.programs import missing, program, self_description
-from outlast.systems.service import Service
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, ServiceSpec, preferred_nodes
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.files import last_lines
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts import certificates
+from outlast._internal.lab.hosts.base import Host, Program, PublishedPort
+from outlast._internal.lab.interfaces import http
+from outlast._internal.lab.interfaces.base import (
+    Cluster,
+    HasHealthChecks,
+    HealthCheck,
+    OutageModel,
+    Role,
+    RouteView,
+)
+from outlast._internal.lab.interfaces.credentials import PASSFILE
+from outlast._internal.lab.interfaces.on_demand import on_demand
+from outlast._internal.lab.interfaces.programs import missing, program, self_description
+from outlast._internal.lab.interfaces.service import Service
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.lab.routes.base import services_of
+from outlast._internal.postgres.routes.connection import view
+from outlast._internal.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
+from outlast._internal.postgres.routes.health import CheckedNode, HealthConfig
+from outlast._internal.postgres.servers.route_health import answers_query
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
 
 WRITE_PORT: Final = 5000
 READ_PORT: Final = 5001
@@ -193,7 +200,7 @@ class HaproxyService(Service):
         path = await host.put("health.json", json.dumps(config.to_document()).encode())
         if is_running:
             return
-        argv = ["outlast.plugins.postgres.routes.health:main", str(path)]
+        argv = ["outlast._internal.postgres.routes.health:main", str(path)]
         await host.spawn(Program(HEALTH_PROCESS, argv, self.logs["health"], uid=POSTGRES_UID, module=True))
 
 

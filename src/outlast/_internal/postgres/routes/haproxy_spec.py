@@ -12,9 +12,9 @@ from typing import Annotated, Final, Literal
 from pydantic import Field, PlainValidator
 from pydantic.dataclasses import dataclass
 
-from outlast.config.document import kind_of
-from outlast.config.fields import STRICT, Switch, whole
-from outlast.config.sections import ClusterSection
+from outlast._internal.base.config.document import kind_of
+from outlast._internal.base.config.fields import STRICT, Switch, whole
+from outlast._internal.base.config.sections import ClusterSection
 
 _TIME = re.compile(r"[0-9]{1,9}(us|ms|s|m|h|d)?")
 _UNIT_S: Final = {"us": 1e-6, "ms": 1e-3, "": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}

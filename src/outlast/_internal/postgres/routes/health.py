@@ -19,7 +19,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.clock import now_ns, seconds_between
+from outlast._internal.base.clock import now_ns, seconds_between
 
 POLL_S: Final = 0.1
 ASK_TIMEOUT_S: Final = 0.5
@@ -100,7 +100,7 @@ class NodeHealth:
             await asyncio.sleep(POLL_S)
 
     async def _ask(self, connection: Any) -> None:
-        from outlast.plugins.postgres.servers.views import IS_STANDBY  # Imported late: it imports psycopg.
+        from outlast._internal.postgres.servers.views import IS_STANDBY  # Imported late: it imports psycopg.
 
         while True:
             async with asyncio.timeout(ASK_TIMEOUT_S):

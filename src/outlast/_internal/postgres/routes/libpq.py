@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from outlast.config.cluster import ClusterSpec, preferred_nodes
-from outlast.hosts.base import PublishedPort
-from outlast.plugins.postgres._endpoint import endpoint_of
-from outlast.plugins.postgres.routes.connection import ROLES, view
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.systems.base import OutageModel, RouteView
+from outlast._internal.base.config.cluster import ClusterSpec, preferred_nodes
+from outlast._internal.lab.hosts.base import PublishedPort
+from outlast._internal.lab.interfaces.base import OutageModel, RouteView
+from outlast._internal.postgres.endpoint import endpoint_of
+from outlast._internal.postgres.routes.connection import ROLES, view
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
 
 
 class LibpqRoute:

@@ -15,25 +15,25 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, ServiceSpec
-from outlast.errors import ClusterError
-from outlast.files import last_lines
-from outlast.hosts import certificates
-from outlast.hosts.base import Program, PublishedPort
-from outlast.plugins.postgres.routes.connection import view
-from outlast.plugins.postgres.routes.haproxy import READ_PORT, WRITE_PORT, HaproxyRoute
-from outlast.plugins.postgres.section import PGBOUNCER_SECTION
-from outlast.plugins.postgres.servers.bootstrap import identifier
-from outlast.plugins.postgres.servers.route_health import answers_query
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.plugins.postgres.servers.settings import text
-from outlast.routes.base import services_of
-from outlast.systems.base import Cluster, OutageModel, Role, RouteView
-from outlast.systems.on_demand import on_demand
-from outlast.systems.programs import missing, program
-from outlast.systems.service import Service
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config.cluster import ClusterSpec, ServiceSpec
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.files import last_lines
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts import certificates
+from outlast._internal.lab.hosts.base import Program, PublishedPort
+from outlast._internal.lab.interfaces.base import Cluster, OutageModel, Role, RouteView
+from outlast._internal.lab.interfaces.on_demand import on_demand
+from outlast._internal.lab.interfaces.programs import missing, program
+from outlast._internal.lab.interfaces.service import Service
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.lab.routes.base import services_of
+from outlast._internal.postgres.routes.connection import view
+from outlast._internal.postgres.routes.haproxy import READ_PORT, WRITE_PORT, HaproxyRoute
+from outlast._internal.postgres.section import PGBOUNCER_SECTION
+from outlast._internal.postgres.servers.bootstrap import identifier
+from outlast._internal.postgres.servers.route_health import answers_query
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
+from outlast._internal.postgres.servers.settings import text
 
 CLIENT_PORT: Final = 6432
 READ_SUFFIX: Final = "_read"

@@ -15,8 +15,8 @@ from psycopg import sql
 from psycopg.abc import Buffer
 from psycopg.adapt import Loader
 
-from outlast.plugins.postgres.servers.views import Connection, within
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.postgres.servers.views import Connection, within
 
 _SET_TIMEOUT_S: Final = 3.0
 _WITHOUT_CODEC: Final = ("EUC_TW", "MULE_INTERNAL")

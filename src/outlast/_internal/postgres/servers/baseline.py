@@ -14,14 +14,14 @@ from typing import Any, Final
 
 import psycopg
 
-from outlast.clusters.health import wait_until_whole
-from outlast.config import ClusterSpec
-from outlast.errors import ClusterError
-from outlast.plugins.postgres._own_data.section import DATA
-from outlast.plugins.postgres._own_data.source import stamp
-from outlast.plugins.postgres.servers.views import REPLAY_PAUSED, Connection, fetch_within, within
-from outlast.systems.base import Cluster, HasServers
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.clusters.health import wait_until_whole
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.postgres.own_data.section import DATA
+from outlast._internal.postgres.own_data.source import stamp
+from outlast._internal.postgres.servers.views import REPLAY_PAUSED, Connection, fetch_within, within
 
 QUERY_TIMEOUT_S: Final = 5.0
 HEALTHY_TIMEOUT_S: Final = 30.0

@@ -10,13 +10,15 @@ import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
-from outlast.config.cluster import ClusterSpec
-from outlast.hosts.base import Lab
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.plugins.postgres.servers._quoting import identifier as identifier
-from outlast.plugins.postgres.servers._quoting import literal as literal
-from outlast.plugins.postgres.servers.scram import ITERATIONS, verifier
-from outlast.plugins.postgres.servers.seed import (
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.sql_quoting import identifier as identifier
+from outlast._internal.base.sql_quoting import literal as literal
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.startup import ONLY_OWN_CLIENTS
+from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.postgres.servers.scram import ITERATIONS, verifier
+from outlast._internal.postgres.servers.seed import (
     SUPERUSER,
     cached_seed,
     copy_seed,
@@ -24,12 +26,10 @@ from outlast.plugins.postgres.servers.seed import (
     make_seed,
     run_single_user,
 )
-from outlast.plugins.postgres.servers.server import PostgresServer
-from outlast.plugins.postgres.servers.settings import REPLICATOR
-from outlast.plugins.postgres.servers.views import Connection, standby_views
-from outlast.plugins.postgres.servers.wal_disk import move_wal
-from outlast.systems._startup import ONLY_OWN_CLIENTS
-from outlast.systems.credentials import Credentials
+from outlast._internal.postgres.servers.server import PostgresServer
+from outlast._internal.postgres.servers.settings import REPLICATOR
+from outlast._internal.postgres.servers.views import Connection, standby_views
+from outlast._internal.postgres.servers.wal_disk import move_wal
 
 
 async def not_streaming(connection: Connection, standbys: Iterable[str]) -> str:

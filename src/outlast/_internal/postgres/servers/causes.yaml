@@ -1,4 +1,4 @@
-# Causes that PostgreSQL itself shows, under any manager. The format is in checkers/causes/rules.py.
+# Causes that PostgreSQL itself shows, under any manager. The format is in results/checkers/causes/rules.py.
 changes:
   slot-invalidated: [max_slot_wal_keep_size]
   wal-removed: [wal_keep_size]

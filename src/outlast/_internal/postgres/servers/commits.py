@@ -6,8 +6,8 @@ from typing import Final
 
 from psycopg import sql
 
-from outlast.config import ClusterSpec
-from outlast.plugins.postgres.section import POSTGRESQL
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.postgres.section import POSTGRESQL
 
 # A statement that makes even an idle server write WAL: it assigns a transaction ID, so its commit is logged. Outlast's
 # own sessions are configured not to wait for a synchronous standby, so the commit does not block.

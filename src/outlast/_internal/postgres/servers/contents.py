@@ -14,11 +14,11 @@ from typing import Final
 
 from psycopg import sql
 
-from outlast.clock import now_ns
-from outlast.plugins.postgres.servers.restricted_functions import POSITIONS, allowed_rows, find_refused
-from outlast.plugins.postgres.servers.views import Connection, server_view
-from outlast.timeout_scaling import scaled, scaled_deadline_ns
-from outlast.units import parse_lsn
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.base.units import parse_lsn
+from outlast._internal.postgres.servers.restricted_functions import POSITIONS, allowed_rows, find_refused
+from outlast._internal.postgres.servers.views import Connection, server_view
 
 Connect = Callable[[str, str], Awaitable[Connection]]
 """A function that connects to a node, given the names of the node and the database."""

@@ -8,15 +8,15 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.postgres.backups import pgbackrest
-from outlast.plugins.postgres.backups.backup import ARCHIVE_TIMEOUT
-from outlast.plugins.postgres.backups.backup_options import global_options
-from outlast.plugins.postgres.backups.pgbackrest import PGBACKREST_SECTION
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers.server import conninfo
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, text
-from outlast.systems.defaults import DefaultsTable, RenderedSettings
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.interfaces.defaults import DefaultsTable, RenderedSettings
+from outlast._internal.postgres.backups import pgbackrest
+from outlast._internal.postgres.backups.backup import ARCHIVE_TIMEOUT
+from outlast._internal.postgres.backups.backup_options import global_options
+from outlast._internal.postgres.backups.pgbackrest import PGBACKREST_SECTION
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers.server import conninfo
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, text
 
 CONNECT_TIMEOUT: Final = "primary_conninfo.connect_timeout"
 _SERVER: Final = {

@@ -11,10 +11,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.plugins.postgres.servers._standby_names import standby_names
-from outlast.plugins.postgres.servers.inspection import SeenStandby, Survey
-from outlast.plugins.postgres.servers.restricted_functions import REPLICATION
-from outlast.plugins.postgres.servers.wal_consumers import CONSUMERS
+from outlast._internal.deployment.formats.standby_names import standby_names
+from outlast._internal.postgres.servers.inspection import SeenStandby, Survey
+from outlast._internal.postgres.servers.restricted_functions import REPLICATION
+from outlast._internal.postgres.servers.wal_consumers import CONSUMERS
 
 WAITED_FOR: Final = ("sync", "quorum")
 """The ``sync_state`` values of a standby that commits wait for, either alone or as part of a quorum."""

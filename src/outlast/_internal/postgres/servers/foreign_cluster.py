@@ -12,19 +12,19 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.errors import ClusterError
-from outlast.plugins.postgres.servers.failover_cost import WAITED_FOR, ExpectedLoss, best, failovers
-from outlast.plugins.postgres.servers.inspection import SeenSlot, SeenStandby, Survey
-from outlast.plugins.postgres.servers.remote_probe import (
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.interfaces.base import ClusterView, NodeView, Role
+from outlast._internal.postgres.servers.failover_cost import WAITED_FOR, ExpectedLoss, best, failovers
+from outlast._internal.postgres.servers.inspection import SeenSlot, SeenStandby, Survey
+from outlast._internal.postgres.servers.remote_probe import (
     SERVERS_MAX,
     ServerSighting,
     ask,
     is_local,
     servers_of,
 )
-from outlast.plugins.postgres.servers.restricted_functions import RECEIVER, REPLICATION, missing_figures
-from outlast.plugins.postgres.servers.wal_consumers import CONSUMERS
-from outlast.systems.base import ClusterView, NodeView, Role
+from outlast._internal.postgres.servers.restricted_functions import RECEIVER, REPLICATION, missing_figures
+from outlast._internal.postgres.servers.wal_consumers import CONSUMERS
 
 RATE_LOOK_S: Final = 0.5
 RETAINED_BYTES_MAX: Final = 1024**3

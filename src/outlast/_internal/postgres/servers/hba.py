@@ -7,17 +7,17 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.importers.base import shown
-from outlast.plugins._deployment.formats.hba import (
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.importers.base import shown
+from outlast._internal.deployment.formats.hba import (
     PASSWORD_METHODS,
     REPLICATION,
     HbaRule,
     include_of,
     parse_rule,
 )
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers.access import REPLICATOR, SUPERUSER
 
 _NOT_ON_LINUX: Final = ("sspi", "bsd")
 

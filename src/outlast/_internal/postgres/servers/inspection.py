@@ -13,10 +13,10 @@ from typing import Any, Final
 
 import psycopg
 
-from outlast.plugins.postgres.servers.restricted_functions import allowed_rows, find_refused, known_refused
-from outlast.plugins.postgres.servers.views import REPLAY_PAUSED, SYSTEM_ID, ServerView, server_view
-from outlast.plugins.postgres.servers.wal_consumers import CONSUMERS, SENDERS
-from outlast.units import parse_lsn
+from outlast._internal.base.units import parse_lsn
+from outlast._internal.postgres.servers.restricted_functions import allowed_rows, find_refused, known_refused
+from outlast._internal.postgres.servers.views import REPLAY_PAUSED, SYSTEM_ID, ServerView, server_view
+from outlast._internal.postgres.servers.wal_consumers import CONSUMERS, SENDERS
 
 STATEMENT_TIMEOUT_MS: Final = 3000
 LOCK_TIMEOUT_MS: Final = 500

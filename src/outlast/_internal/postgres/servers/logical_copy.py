@@ -9,13 +9,13 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.errors import ClusterError
-from outlast.plugins.postgres.servers.bootstrap import literal
-from outlast.plugins.postgres.servers.seed import SUPERUSER
-from outlast.plugins.postgres.servers.server import PostgresServer, conninfo
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, hba_lines, own_parameters
-from outlast.systems.wait import wait_for
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.servers.bootstrap import literal
+from outlast._internal.postgres.servers.seed import SUPERUSER
+from outlast._internal.postgres.servers.server import PostgresServer, conninfo
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT, hba_lines, own_parameters
 
 NAME: Final = "outlast_upgrade"
 """The name of the publication, the slot and the subscription."""

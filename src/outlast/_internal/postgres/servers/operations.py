@@ -5,12 +5,12 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
 
-from outlast.config.cluster import NodeSpec
-from outlast.errors import ClusterError
-from outlast.hosts.base import Host
-from outlast.plugins.postgres.servers.server_group import ServerGroup
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.systems import credentials, maintenance
+from outlast._internal.base.config.cluster import NodeSpec
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.hosts.base import Host
+from outlast._internal.lab.interfaces import credentials, maintenance
+from outlast._internal.postgres.servers.server_group import ServerGroup
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
 
 
 class OperableServers(ServerGroup, ABC):

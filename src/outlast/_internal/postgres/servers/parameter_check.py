@@ -13,14 +13,14 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.plugins.postgres.builds.chosen import PRELOADS, postgres_of, postgres_origin
-from outlast.plugins.postgres.builds.install import BUILD, CONTRIB, Origin, PostgresInstall, installed
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers.server import quote
-from outlast.plugins.postgres.servers.settings import server_parameters
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.postgres.builds.chosen import PRELOADS, postgres_of, postgres_origin
+from outlast._internal.postgres.builds.install import BUILD, CONTRIB, Origin, PostgresInstall, installed
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers.server import quote
+from outlast._internal.postgres.servers.settings import server_parameters
 
 ANSWER_TIMEOUT_S: Final = 20.0
 _NAMED: Final = re.compile(r"parameter \"([^\"]+)\"")

@@ -9,16 +9,16 @@ from typing import Final, Protocol
 
 import psycopg
 
-from outlast.clusters.lookup import keep_spec
-from outlast.clusters.operation import WHOLE_TIMEOUT_S, one_operator, restart_all
-from outlast.errors import ClusterError, ConfigError, UnavailableError
-from outlast.hosts.base import Program
-from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.section import with_parameters
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID, cached_seed
-from outlast.plugins.postgres.servers.views import settings_of
-from outlast.systems.base import Cluster, Configurable, HasServers, Progress
-from outlast.systems.wait import wait_for, wait_until_ready
+from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
+from outlast._internal.lab.clusters.lookup import keep_spec
+from outlast._internal.lab.clusters.operation import WHOLE_TIMEOUT_S, one_operator, restart_all
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.interfaces.base import Cluster, Configurable, HasServers, Progress
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.postgres.section import with_parameters
+from outlast._internal.postgres.servers.seed import POSTGRES_UID, cached_seed
+from outlast._internal.postgres.servers.views import settings_of
 
 CHECK_TIMEOUT_S: Final = 20.0
 SEEN_TIMEOUT_S: Final = 30.0

@@ -11,14 +11,19 @@ from typing import Any, Final, TypeVar, cast
 
 import psycopg
 
-from outlast._polling import poll_interval_s
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import HostError
-from outlast.history.history import NO_POSITION, NodeObservation
-from outlast.plugins.postgres.servers import views
-from outlast.plugins.postgres.servers._commits import FLUSHED_WRITE, WRITE, commits_async
-from outlast.plugins.postgres.servers._commits import durability as durability
-from outlast.plugins.postgres.servers.restricted_functions import (
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.polling import poll_interval_s
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.base.units import NS_PER_S, parse_lsn
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView, NodeView, Role
+from outlast._internal.lab.interfaces.kept_probes import probe
+from outlast._internal.lab.interfaces.probes import ObservationSink
+from outlast._internal.lab.interfaces.safety import ConfinesLoad
+from outlast._internal.postgres.servers import views
+from outlast._internal.postgres.servers.commits import FLUSHED_WRITE, WRITE, commits_async
+from outlast._internal.postgres.servers.commits import durability as durability
+from outlast._internal.postgres.servers.restricted_functions import (
     POSITIONS,
     RECEIVER,
     RECOVERY,
@@ -26,14 +31,9 @@ from outlast.plugins.postgres.servers.restricted_functions import (
     allowed_rows,
     known_refused,
 )
-from outlast.plugins.postgres.servers.timeline_marks import sees_replication, with_marked_timeline
-from outlast.plugins.postgres.servers.views import Connection, fetch_within, within
-from outlast.systems._kept_probes import probe
-from outlast.systems.base import Cluster, ClusterView, NodeView, Role
-from outlast.systems.probes import ObservationSink
-from outlast.systems.safety import ConfinesLoad
-from outlast.timeout_scaling import scaled, scaled_deadline_ns
-from outlast.units import NS_PER_S, parse_lsn
+from outlast._internal.postgres.servers.timeline_marks import sees_replication, with_marked_timeline
+from outlast._internal.postgres.servers.views import Connection, fetch_within, within
+from outlast._internal.results.history.history import NO_POSITION, NodeObservation
 
 T = TypeVar("T")
 
@@ -59,7 +59,7 @@ may move on to another statement within a fraction of a second.
 
 
 class ProbedServers(ABC):
-    """A mixin that implements the capabilities in ``outlast.systems.probes`` on top of ``connect``."""
+    """A mixin that implements the capabilities in ``lab.interfaces.probes`` on top of ``connect``."""
 
     synchronous_commit = ""
     """The clients' value of synchronous_commit if it is known to differ from the servers' files, or else ""."""

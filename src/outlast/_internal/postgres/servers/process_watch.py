@@ -11,7 +11,7 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.hosts.base import ProcessInfo
+from outlast._internal.lab.hosts.base import ProcessInfo
 
 _WAITS: Final = (
     (re.compile(r" waiting for [0-9A-F]+/[0-9A-F]+"), "a commit waits for a synchronous standby"),

@@ -12,10 +12,10 @@ from typing import Final
 import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers.dsn import per_host
-from outlast.plugins.postgres.servers.inspection import Survey, survey
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.postgres.servers.any_encoding import open_connection
+from outlast._internal.postgres.servers.dsn import per_host
+from outlast._internal.postgres.servers.inspection import Survey, survey
 
 CONNECT_TIMEOUT_S: Final = 3
 LOOK_TIMEOUT_S: Final = 10.0

@@ -11,8 +11,8 @@ from typing import Final
 
 import psycopg
 
-from outlast.plugins.postgres.servers import views
-from outlast.systems.base import Cluster
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.postgres.servers import views
 
 QUERY_TIMEOUT_S: Final = 2.0
 

@@ -14,12 +14,12 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ClusterError
-from outlast.hosts.accounts import SERVER_UID
-from outlast.hosts.base import Lab, Program
-from outlast.hosts.runtimes import image_output
-from outlast.hosts.state import cache_folder
-from outlast.plugins.postgres.builds.install import BUILD, PostgresInstall
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.hosts.accounts import SERVER_UID
+from outlast._internal.lab.hosts.base import Lab, Program
+from outlast._internal.lab.hosts.runtimes import image_output
+from outlast._internal.lab.hosts.state import cache_folder
+from outlast._internal.postgres.builds.install import BUILD, PostgresInstall
 
 SUPERUSER: Final = "postgres"
 """The name of the superuser."""

@@ -17,14 +17,14 @@ from typing import Final
 
 from psycopg.conninfo import make_conninfo
 
-from outlast.errors import ClusterError, StalledError
-from outlast.files import last_lines
-from outlast.hosts.agent import exit_watch
-from outlast.hosts.base import Completed, Host, Program
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID, SUPERUSER
-from outlast.systems.credentials import PASSFILE
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import ClusterError, StalledError
+from outlast._internal.base.files import last_lines
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.agent import exit_watch
+from outlast._internal.lab.hosts.base import Completed, Host, Program
+from outlast._internal.lab.interfaces.credentials import PASSFILE
+from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.postgres.servers.seed import POSTGRES_UID, SUPERUSER
 
 SOCKET_DIR: Final = "/run"
 NODE_SETTING: Final = "outlast.node"

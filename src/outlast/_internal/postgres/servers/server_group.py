@@ -10,20 +10,20 @@ from typing import Final, cast
 
 import psycopg
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.errors import ClusterError, HostError
-from outlast.hosts.base import Host, Lab, ProcessInfo
-from outlast.plugins.postgres._features.read_ports import ReadPort, published_ports
-from outlast.plugins.postgres._features.servers import FeaturedServers
-from outlast.plugins.postgres.servers import process_watch, server, views
-from outlast.plugins.postgres.servers.seed import SUPERUSER
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.systems import maintenance
-from outlast.systems._kept_probes import probe
-from outlast.systems.base import Cluster, NodeView, Role
-from outlast.systems.credentials import Credentials
-from outlast.systems.probes import leadership_trouble
-from outlast.systems.wait import wait_for
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.lab.hosts.base import Host, Lab, ProcessInfo
+from outlast._internal.lab.interfaces import maintenance
+from outlast._internal.lab.interfaces.base import Cluster, NodeView, Role
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.kept_probes import probe
+from outlast._internal.lab.interfaces.probes import leadership_trouble
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.features.read_ports import ReadPort, published_ports
+from outlast._internal.postgres.features.servers import FeaturedServers
+from outlast._internal.postgres.servers import process_watch, server, views
+from outlast._internal.postgres.servers.seed import SUPERUSER
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
 
 POSTGRES: Final = "postgres"
 """The name that selects all of PostgreSQL's processes in ``process_ids``."""

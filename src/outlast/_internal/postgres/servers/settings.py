@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.hosts import certificates
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers import access
-from outlast.plugins.postgres.servers.server import NODE_SETTING, SOCKET_DIR
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.lab.hosts import certificates
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers import access
+from outlast._internal.postgres.servers.server import NODE_SETTING, SOCKET_DIR
 
 POSTGRES_PORT: Final = 5432
 """The port on which a lab's nodes serve clients."""

@@ -20,12 +20,12 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.errors import ClusterError
-from outlast.files import exclusive_lock
-from outlast.plugins.postgres.servers.seed import SUPERUSER
-from outlast.plugins.postgres.servers.server import PostgresServer
-from outlast.plugins.postgres.servers.settings import REPLICATOR
-from outlast.systems.wait import wait_for
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.files import exclusive_lock
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.servers.seed import SUPERUSER
+from outlast._internal.postgres.servers.server import PostgresServer
+from outlast._internal.postgres.servers.settings import REPLICATOR
 
 CATCH_UP_TIMEOUT_S: Final = 3.0
 ASK_TIMEOUT_S: Final = 10.0

@@ -13,7 +13,7 @@ from typing import Final
 
 import psycopg
 
-from outlast.plugins.postgres.servers.views import Connection, ServerView
+from outlast._internal.postgres.servers.views import Connection, ServerView
 
 TIMELINE_TABLE: Final = "outlast_timelines"
 SEES_REPLICATION: Final = "pg_has_role('pg_read_all_stats', 'USAGE')"

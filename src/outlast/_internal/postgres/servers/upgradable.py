@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol, runtime_checkable
 
-from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast._internal.postgres.builds.install import PostgresInstall
 
 
 @runtime_checkable

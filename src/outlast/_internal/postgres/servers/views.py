@@ -16,14 +16,14 @@ from typing import Any, Final, TypeVar, cast
 
 import psycopg
 
-from outlast.plugins.postgres.servers.restricted_functions import (
+from outlast._internal.base.units import parse_lsn
+from outlast._internal.postgres.servers.restricted_functions import (
     POSITIONS,
     TIMELINES,
     allowed_rows,
     known_refused,
 )
-from outlast.plugins.postgres.servers.wal_consumers import STANDBYS
-from outlast.units import parse_lsn
+from outlast._internal.postgres.servers.wal_consumers import STANDBYS
 
 T = TypeVar("T")
 

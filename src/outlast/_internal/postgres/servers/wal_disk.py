@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from outlast.hosts.base import Lab
+from outlast._internal.lab.hosts.base import Lab
 
 
 def volume_name(node: str) -> str:

@@ -19,13 +19,13 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.values import acked, list_of
-from outlast.history.history import FinalRead, History, NodeContent
-from outlast.history.op import I64, NEVER, Ops, Outcome
-from outlast.history.reading import read_new
-from outlast.history.wording import plural
-from outlast.plugins.postgres.soak.row_checker import RowsAsAcked
-from outlast.plugins.postgres.workloads.soak_rows import INSERT, ROW_FIELDS, ROWS, UPDATE, row_name
+from outlast._internal.base.wording import plural
+from outlast._internal.postgres.soak.row_checker import RowsAsAcked
+from outlast._internal.postgres.workloads.soak_rows import INSERT, ROW_FIELDS, ROWS, UPDATE, row_name
+from outlast._internal.results.checkers.values import acked, list_of
+from outlast._internal.results.history.history import FinalRead, History, NodeContent
+from outlast._internal.results.history.op import I64, NEVER, Ops, Outcome
+from outlast._internal.results.history.reading import read_new
 
 NAMED_MAX: Final = 20
 _HASHES: Final = 2**64

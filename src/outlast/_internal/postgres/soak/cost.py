@@ -10,12 +10,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.checkers.availability.growth import MIB, SLOPE_LEAST_S, trend
-from outlast.clock import now_ns, seconds_between
-from outlast.history.documents import JSON
-from outlast.history.history import TOOL
-from outlast.run.load import Load, Usage
-from outlast.run.resource_watch import own_resident_bytes
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.documents import JSON
+from outlast._internal.drill.run.load import Load, Usage
+from outlast._internal.drill.run.resource_watch import own_resident_bytes
+from outlast._internal.results.checkers.availability.growth import MIB, SLOPE_LEAST_S, trend
+from outlast._internal.results.history.history import TOOL
 
 WRITER: Final = "soak-writer"
 GROUPS: Final = ("writer", "readers", TOOL)

@@ -9,21 +9,21 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from outlast.checkers.availability._connections import longest_connect_gap
-from outlast.checkers.availability.outage import longest_gap
-from outlast.checkers.availability.windows import fault_windows, outside
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.writes import seconds_in
-from outlast.checkers.values import acked
-from outlast.history.documents import JSON
-from outlast.history.history import FaultRecord, History
-from outlast.history.op import Outcome
-from outlast.plugins.postgres.soak.cost import CostFigures
-from outlast.plugins.postgres.soak.plan import SoakTimes
-from outlast.plugins.postgres.soak.validation import Validation
-from outlast.plugins.postgres.workloads import read_load
-from outlast.plugins.postgres.workloads.soak_rows import INSERT
-from outlast.units import NS_PER_S
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.postgres.soak.cost import CostFigures
+from outlast._internal.postgres.soak.plan import SoakTimes
+from outlast._internal.postgres.soak.validation import Validation
+from outlast._internal.postgres.workloads import read_load
+from outlast._internal.postgres.workloads.soak_rows import INSERT
+from outlast._internal.results.checkers.availability.connections import longest_connect_gap
+from outlast._internal.results.checkers.availability.outage import longest_gap
+from outlast._internal.results.checkers.availability.windows import fault_windows, outside
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.checkers.values import acked
+from outlast._internal.results.history.history import FaultRecord, History
+from outlast._internal.results.history.op import Outcome
 
 EVIDENCE_MAX: Final = 20
 INTERRUPTED: Final = "ended early: interrupted"

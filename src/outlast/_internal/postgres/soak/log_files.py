@@ -19,7 +19,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final, TextIO
 
-from outlast.errors import ConfigError
+from outlast._internal.base.errors import ConfigError
 
 TITLE: Final = "PostgreSQL HA Cluster"
 RULE: Final = "=" * 32

@@ -7,12 +7,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.config import ClusterSpec, DrillSpec, stored_drill
-from outlast.config.drill import ENTRIES_MAX
-from outlast.errors import ConfigError
-from outlast.history.documents import JSON
-from outlast.plugins.postgres.workloads.soak_writer import SoakWriterWorkload
-from outlast.run.checks import validate_checks
+from outlast._internal.base.config import ClusterSpec, DrillSpec, stored_drill
+from outlast._internal.base.config.drill import ENTRIES_MAX
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.run.checks import validate_checks
+from outlast._internal.postgres.workloads.soak_writer import SoakWriterWorkload
 
 NAME: Final = "soak"
 ANY_STANDBY: Final = "one-standby"

@@ -10,13 +10,13 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import ClusterError, OutlastError
-from outlast.history.history import FaultRecord
-from outlast.plugins.postgres.soak.plan import ANY_STANDBY
-from outlast.systems.base import Cluster, HasCandidates, HasPrimary, Switchable
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled_deadline_ns
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError, OutlastError
+from outlast._internal.base.timeout_scaling import scaled_deadline_ns
+from outlast._internal.lab.interfaces.base import Cluster, HasCandidates, HasPrimary, Switchable
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.soak.plan import ANY_STANDBY
+from outlast._internal.results.history.history import FaultRecord
 
 FAULT: Final = "failover"
 CAUGHT_UP_S: Final = 90.0

@@ -11,13 +11,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import ClassVar, Final
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.writes import EVIDENCE_MAX, no_final_read, nothing_acknowledged
-from outlast.checkers.values import acked, attempted, list_of
-from outlast.history.history import History
-from outlast.history.op import I64, NOT_OURS, Outcome
-from outlast.history.wording import plural
-from outlast.plugins.postgres.workloads.soak_rows import (
+from outlast._internal.base.wording import plural
+from outlast._internal.postgres.workloads.soak_rows import (
     INSERT,
     ROW_FIELDS,
     ROWS,
@@ -25,6 +20,15 @@ from outlast.plugins.postgres.workloads.soak_rows import (
     UPDATE_ROWS,
     row_name,
 )
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import (
+    EVIDENCE_MAX,
+    no_final_read,
+    nothing_acknowledged,
+)
+from outlast._internal.results.checkers.values import acked, attempted, list_of
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64, NOT_OURS, Outcome
 
 _NOT_UPDATED: Final = 0
 

@@ -11,42 +11,49 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.checkers.base import Finding
-from outlast.clock import now_ns, seconds_between, seconds_until
-from outlast.clusters.observation import Observer
-from outlast.config import WorkloadSpec
-from outlast.errors import ClusterError, OutlastError, UnavailableError
-from outlast.history.documents import JSON
-from outlast.history.history import FaultRecord, History
-from outlast.history.store import RECORDINGS
-from outlast.plugins.postgres.servers.restricted_functions import (
+from outlast._internal.base.clock import now_ns, seconds_between, seconds_until
+from outlast._internal.base.config import WorkloadSpec
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError, OutlastError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.drill.run.cluster_subject import ClusterSubject
+from outlast._internal.drill.run.conclude import More, RunRecord, RunResult
+from outlast._internal.drill.run.loop import RunDriver
+from outlast._internal.drill.run.operator import operator
+from outlast._internal.drill.run.prepare import plan_drill, prepare_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.lab.clusters.observation import Observer
+from outlast._internal.lab.interfaces.base import Cluster, HasCandidates, HasServers
+from outlast._internal.lab.interfaces.safety import ConfinesLoad, GuardsFaults
+from outlast._internal.lab.interfaces.wait import wait_until_ready
+from outlast._internal.lab.routes.registry import DEFAULT_ROUTE
+from outlast._internal.postgres.servers.restricted_functions import (
     POSITIONS,
     TIMELINES,
     find_refused,
     missing_figures,
 )
-from outlast.plugins.postgres.servers.timeline_marks import sees_replication
-from outlast.plugins.postgres.soak import figures
-from outlast.plugins.postgres.soak.acked import Acked
-from outlast.plugins.postgres.soak.cost import Meter
-from outlast.plugins.postgres.soak.log_files import RULE, TITLE, Diary, node_line, progress_line
-from outlast.plugins.postgres.soak.plan import ANY_STANDBY, NAME, SoakTimes, promotable, rotation, soak_drill
-from outlast.plugins.postgres.soak.rotation import Rotation
-from outlast.plugins.postgres.soak.summary import close
-from outlast.plugins.postgres.soak.validation import Validation, Validator, not_healthy
-from outlast.plugins.postgres.workloads.soak_rows import INSERT
-from outlast.routes.registry import DEFAULT_ROUTE
-from outlast.run.cluster_subject import ClusterSubject
-from outlast.run.conclude import More, RunRecord, RunResult
-from outlast.run.loop import RunDriver
-from outlast.run.operator import operator
-from outlast.run.prepare import plan_drill, prepare_drill
-from outlast.run.request import RunRequest
-from outlast.systems.base import Cluster, HasCandidates, HasServers
-from outlast.systems.safety import ConfinesLoad, GuardsFaults
-from outlast.systems.wait import wait_until_ready
-from outlast.timeout_scaling import scaled
-from outlast.units import NS_PER_S
+from outlast._internal.postgres.servers.timeline_marks import sees_replication
+from outlast._internal.postgres.soak import figures
+from outlast._internal.postgres.soak.acked import Acked
+from outlast._internal.postgres.soak.cost import Meter
+from outlast._internal.postgres.soak.log_files import RULE, TITLE, Diary, node_line, progress_line
+from outlast._internal.postgres.soak.plan import (
+    ANY_STANDBY,
+    NAME,
+    SoakTimes,
+    promotable,
+    rotation,
+    soak_drill,
+)
+from outlast._internal.postgres.soak.rotation import Rotation
+from outlast._internal.postgres.soak.summary import close
+from outlast._internal.postgres.soak.validation import Validation, Validator, not_healthy
+from outlast._internal.postgres.workloads.soak_rows import INSERT
+from outlast._internal.results.checkers.base import Finding
+from outlast._internal.results.history.history import FaultRecord, History
+from outlast._internal.results.history.store import RECORDINGS
 
 PREPARE_S: Final = 15.0
 """At most how many seconds before its planned promotion a node is made a failover candidate, if it is not one.

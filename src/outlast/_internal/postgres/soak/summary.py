@@ -6,19 +6,19 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Final
 
-from outlast.checkers.base import Verdict
-from outlast.config.cluster import NodeSpec
-from outlast.history._lab_differences import described
-from outlast.history.documents import JSON
-from outlast.plugins.postgres.soak.cost import CostFigures
-from outlast.plugins.postgres.soak.figures import SoakFigures
-from outlast.plugins.postgres.soak.log_files import RULE, TITLE, Diary
-from outlast.plugins.postgres.workloads.soak_writer import TABLE
-from outlast.report.findings import CheckResult
-from outlast.report.postgresql_version import version_lines
-from outlast.report.run_report import lateness_words
-from outlast.run.conclude import RunResult
-from outlast.systems.base import Cluster
+from outlast._internal.base.config.cluster import NodeSpec
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.lab_differences import described
+from outlast._internal.drill.run.conclude import RunResult
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.postgres.soak.cost import CostFigures
+from outlast._internal.postgres.soak.figures import SoakFigures
+from outlast._internal.postgres.soak.log_files import RULE, TITLE, Diary
+from outlast._internal.postgres.workloads.soak_writer import TABLE
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.postgresql_version import version_lines
+from outlast._internal.results.report.run_report import lateness_words
 
 WIDTH: Final = 60
 

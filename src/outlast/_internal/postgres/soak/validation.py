@@ -26,21 +26,21 @@ from typing import Any, Final, TypeVar
 import numpy as np
 import psycopg
 
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import HistoryError
-from outlast.plugins.postgres.servers.views import Connection, server_view
-from outlast.plugins.postgres.soak.acked import Acked, Mark
-from outlast.plugins.postgres.workloads.soak_rows import row_name
-from outlast.plugins.postgres.workloads.soak_writer import (
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.base.units import parse_lsn
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView, HasServers
+from outlast._internal.postgres.servers.views import Connection, server_view
+from outlast._internal.postgres.soak.acked import Acked, Mark
+from outlast._internal.postgres.workloads.soak_rows import row_name
+from outlast._internal.postgres.workloads.soak_writer import (
     FIXED_HASH,
     NUMBER_SQL,
     STATE_HASH,
     TABLE,
     UPDATED_US_SQL,
 )
-from outlast.systems.base import Cluster, ClusterView, HasServers
-from outlast.timeout_scaling import scaled, scaled_deadline_ns
-from outlast.units import parse_lsn
 
 T = TypeVar("T")
 

@@ -15,17 +15,17 @@ from typing import Final
 
 import psycopg
 
-from outlast.checkers.base import Finding
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import HostError, UnavailableError
-from outlast.experiments.suites import toolkit
-from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
-from outlast.experiments.suites.toolkit import injected, within_limit
-from outlast.history.wording import plural
-from outlast.plugins.postgres.servers.dsn import multi_host_dsn
-from outlast.plugins.postgres.suites import queries
-from outlast.plugins.postgres.suites.queries import FAILOVER_S_MAX, ask, make_table
-from outlast.systems.base import Cluster, HasServers
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.wording import plural
+from outlast._internal.experiments.suites import toolkit
+from outlast._internal.experiments.suites.suite import Stage, SuiteCheck, expect
+from outlast._internal.experiments.suites.toolkit import injected, within_limit
+from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.postgres.servers.dsn import multi_host_dsn
+from outlast._internal.postgres.suites import queries
+from outlast._internal.postgres.suites.queries import FAILOVER_S_MAX, ask, make_table
+from outlast._internal.results.checkers.base import Finding
 
 CLIENTS: Final = 8
 THINK_S: Final = 0.02

@@ -7,18 +7,18 @@ from collections.abc import Sequence
 from typing import Final
 from urllib.parse import quote
 
-from outlast.checkers.base import Finding
-from outlast.clock import now_ns
-from outlast.errors import ClusterError, UnavailableError
-from outlast.experiments.suites import toolkit
-from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
-from outlast.experiments.suites.toolkit import injected, within_limit
-from outlast.plugins.postgres.suites import healthcare_checks, queries
-from outlast.plugins.postgres.suites.queries import FAILOVER_S_MAX
-from outlast.systems import http
-from outlast.systems.base import Role
-from outlast.systems.service import SERVICES
-from outlast.systems.wait import wait_for
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.experiments.suites import toolkit
+from outlast._internal.experiments.suites.suite import Stage, SuiteCheck, expect
+from outlast._internal.experiments.suites.toolkit import injected, within_limit
+from outlast._internal.lab.interfaces import http
+from outlast._internal.lab.interfaces.base import Role
+from outlast._internal.lab.interfaces.service import SERVICES
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.suites import healthcare_checks, queries
+from outlast._internal.postgres.suites.queries import FAILOVER_S_MAX
+from outlast._internal.results.checkers.base import Finding
 
 SCRAPE_TIMEOUT_S: Final = 30.0
 REJOIN_S_MAX: Final = 60.0

@@ -8,11 +8,11 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from outlast.checkers.base import Finding
-from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
-from outlast.plugins.postgres.workloads.drivers.kit import KIT, Driver
-from outlast.plugins.postgres.workloads.drivers.load import build_for
-from outlast.plugins.postgres.workloads.drivers.workload import DriversWorkload
+from outlast._internal.experiments.suites.suite import Stage, SuiteCheck, expect
+from outlast._internal.postgres.workloads.drivers.kit import KIT, Driver
+from outlast._internal.postgres.workloads.drivers.load import build_for
+from outlast._internal.postgres.workloads.drivers.workload import DriversWorkload
+from outlast._internal.results.checkers.base import Finding
 
 
 async def _builds(driver: Driver, stage: Stage) -> list[Finding]:

@@ -10,19 +10,19 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.checkers.base import Finding
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import ClusterError, UnavailableError
-from outlast.experiments.suites import toolkit
-from outlast.experiments.suites.suite import Stage, expect
-from outlast.experiments.suites.toolkit import injected, within_limit
-from outlast.plugins.postgres.datasets.load import DATASETS
-from outlast.plugins.postgres.section import DATASET
-from outlast.plugins.postgres.servers.views import IS_STANDBY
-from outlast.plugins.postgres.suites import queries
-from outlast.plugins.postgres.suites.queries import FAILOVER_S_MAX, ask
-from outlast.systems.base import HasLeaderRecord, HasLogs, Role, Switchable
-from outlast.systems.wait import wait_for
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.experiments.suites import toolkit
+from outlast._internal.experiments.suites.suite import Stage, expect
+from outlast._internal.experiments.suites.toolkit import injected, within_limit
+from outlast._internal.lab.interfaces.base import HasLeaderRecord, HasLogs, Role, Switchable
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.datasets.load import DATASETS
+from outlast._internal.postgres.section import DATASET
+from outlast._internal.postgres.servers.views import IS_STANDBY
+from outlast._internal.postgres.suites import queries
+from outlast._internal.postgres.suites.queries import FAILOVER_S_MAX, ask
+from outlast._internal.results.checkers.base import Finding
 
 AUDIT_ROWS: Final = 1000
 APPOINTMENTS: Final = 100

@@ -7,15 +7,15 @@ import contextlib
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.checkers.base import Finding
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import ClusterError
-from outlast.experiments.suites import toolkit
-from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
-from outlast.experiments.suites.toolkit import injected, within_limit
-from outlast.plugins.postgres.suites import queries
-from outlast.plugins.postgres.suites.queries import FAILOVER_S_MAX, ask, make_table
-from outlast.systems.base import Role
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.experiments.suites import toolkit
+from outlast._internal.experiments.suites.suite import Stage, SuiteCheck, expect
+from outlast._internal.experiments.suites.toolkit import injected, within_limit
+from outlast._internal.lab.interfaces.base import Role
+from outlast._internal.postgres.suites import queries
+from outlast._internal.postgres.suites.queries import FAILOVER_S_MAX, ask, make_table
+from outlast._internal.results.checkers.base import Finding
 
 FAILOVERS: Final = 3
 ROWS: Final = 100

@@ -14,21 +14,21 @@ from typing import Any, Final
 
 import psycopg
 
-from outlast.checkers.base import Finding
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import ClusterError, HostError
-from outlast.experiments.suites.suite import Stage, expect
-from outlast.experiments.suites.toolkit import primary, standbys, within_limit
-from outlast.plugins.postgres.servers import contents
-from outlast.plugins.postgres.servers._commits import ROLE_COMMIT
-from outlast.plugins.postgres.servers.probed import ProbedServers
-from outlast.plugins.postgres.servers.views import COMMIT_SETTING, IS_PRIMARY, Connection, within
-from outlast.run._timeout_cause import timeout_cause
-from outlast.systems.base import HasServers
-from outlast.systems.registry import system
-from outlast.systems.safety import ConfinesLoad
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.run.timeout_cause import timeout_cause
+from outlast._internal.experiments.suites.suite import Stage, expect
+from outlast._internal.experiments.suites.toolkit import primary, standbys, within_limit
+from outlast._internal.lab.interfaces.base import HasServers
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.safety import ConfinesLoad
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.servers import contents
+from outlast._internal.postgres.servers.commits import ROLE_COMMIT
+from outlast._internal.postgres.servers.probed import ProbedServers
+from outlast._internal.postgres.servers.views import COMMIT_SETTING, IS_PRIMARY, Connection, within
+from outlast._internal.results.checkers.base import Finding
 
 STATEMENT_TIMEOUT_S: Final = 15.0
 _STANDBY_WAIT_S: Final = 45.0

@@ -7,18 +7,18 @@ import hashlib
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.checkers.base import Finding
-from outlast.clock import now_ns, seconds_between
-from outlast.config import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.experiments.suites import toolkit
-from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
-from outlast.experiments.suites.toolkit import injected, within_limit
-from outlast.history.wording import plural
-from outlast.plugins.postgres.servers.wal_consumers import STANDBYS
-from outlast.plugins.postgres.suites import queries
-from outlast.plugins.postgres.suites.queries import ask, ask_above, make_table
-from outlast.systems.base import Role
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.wording import plural
+from outlast._internal.experiments.suites import toolkit
+from outlast._internal.experiments.suites.suite import Stage, SuiteCheck, expect
+from outlast._internal.experiments.suites.toolkit import injected, within_limit
+from outlast._internal.lab.interfaces.base import Role
+from outlast._internal.postgres.servers.wal_consumers import STANDBYS
+from outlast._internal.postgres.suites import queries
+from outlast._internal.postgres.suites.queries import ask, ask_above, make_table
+from outlast._internal.results.checkers.base import Finding
 
 ROW_BYTES: Final = 5000
 ROW_S_MAX: Final = 2.0

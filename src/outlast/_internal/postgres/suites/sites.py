@@ -12,21 +12,21 @@ from typing import Final
 
 import psycopg
 
-from outlast.checkers.base import Finding
-from outlast.errors import ClusterError
-from outlast.experiments.suites import toolkit
-from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
-from outlast.hosts.base import Program
-from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.plugins.postgres.servers.server import NODE_SETTING
-from outlast.plugins.postgres.servers.views import fetch_within
-from outlast.plugins.postgres.suites import queries
-from outlast.routes.registry import route
-from outlast.systems.base import HasServers, Role
-from outlast.systems.credentials import PASSFILE
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.experiments.suites import toolkit
+from outlast._internal.experiments.suites.suite import Stage, SuiteCheck, expect
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.interfaces.base import HasServers, Role
+from outlast._internal.lab.interfaces.credentials import PASSFILE
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.lab.routes.registry import route
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
+from outlast._internal.postgres.servers.server import NODE_SETTING
+from outlast._internal.postgres.servers.views import fetch_within
+from outlast._internal.postgres.suites import queries
+from outlast._internal.results.checkers.base import Finding
 
 DELAYS_MS: Final = (10, 25, 50)
 """Typical one-way latencies across a region, a continent and an ocean."""

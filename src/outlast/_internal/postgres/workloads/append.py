@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any, ClassVar
 
-from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.plugins.postgres.workloads.sql import SERVED_BY
-from outlast.workloads.base import Invocation, Options, numbered_invocations
-from outlast.workloads.parameters import Parameter, small_int
+from outlast._internal.drill.workloads.base import Invocation, Options, numbered_invocations
+from outlast._internal.drill.workloads.parameters import Parameter, small_int
+from outlast._internal.postgres.workloads.base import SqlWorkload
+from outlast._internal.postgres.workloads.sql import SERVED_BY
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,16 +9,16 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
-from outlast.errors import ConfigError, UnavailableError
-from outlast.workloads.base import FinishedLoad, LoadContext, Worker, Workload
-from outlast.workloads.parameters import small_int
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.drill.workloads.base import FinishedLoad, LoadContext, Worker, Workload
+from outlast._internal.drill.workloads.parameters import small_int
 
 if TYPE_CHECKING:
-    from outlast.config import ClusterSpec, DrillSpec, WorkloadSpec
-    from outlast.history.history import FaultRecord, FinalRead, RestoredRead
-    from outlast.systems.base import Cluster, Progress
-    from outlast.systems.defaults import RenderedSettings
-    from outlast.workloads.config import WorkerConfig
+    from outlast._internal.base.config import ClusterSpec, DrillSpec, WorkloadSpec
+    from outlast._internal.drill.workloads.config import WorkerConfig
+    from outlast._internal.lab.interfaces.base import Cluster, Progress
+    from outlast._internal.lab.interfaces.defaults import RenderedSettings
+    from outlast._internal.results.history.history import FaultRecord, FinalRead, RestoredRead
 
 READERS: Final = small_int(
     "readers", 0, "number of additional read-only clients, which may connect to any node"
@@ -50,7 +50,7 @@ class SqlWorkload(Workload):
     """
     names_timelines: ClassVar[bool] = True
     _uses_libpq = True
-    _worker_imports: ClassVar[tuple[str, ...]] = (__name__, "outlast.plugins.postgres.clients.sql_worker")
+    _worker_imports: ClassVar[tuple[str, ...]] = (__name__, "outlast._internal.postgres.clients.sql_worker")
 
     @property
     def is_read_back(self) -> bool:
@@ -75,20 +75,20 @@ class SqlWorkload(Workload):
 
     def check_system(self, spec: ClusterSpec, params: Mapping[str, Any]) -> None:
         """Raise UnavailableError for a system without PostgreSQL servers, then call ``check_cluster``."""
-        from outlast.plugins.postgres.clients.sql_load import check_servers
+        from outlast._internal.postgres.clients.sql_load import check_servers
 
         check_servers(self, spec)
         self.check_cluster(spec, params)
 
     def check_access(self, cluster: Cluster, route: str) -> None:
         """Raise UnavailableError if the cluster has no PostgreSQL servers, or clients cannot connect by ``route``."""
-        from outlast.plugins.postgres.clients.sql_load import check_access
+        from outlast._internal.postgres.clients.sql_load import check_access
 
         check_access(self, cluster, route)
 
     async def set_up(self, context: LoadContext) -> None:
         """Run ``setup`` on the primary."""
-        from outlast.plugins.postgres.clients.sql_load import create_tables
+        from outlast._internal.postgres.clients.sql_load import create_tables
 
         await create_tables(self, context.cluster)
 
@@ -96,7 +96,7 @@ class SqlWorkload(Workload):
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
         """Return worker configurations for the primary's clients, read-only clients and clients tied to one node."""
-        from outlast.plugins.postgres.clients.sql_load import sql_configs
+        from outlast._internal.postgres.clients.sql_load import sql_configs
 
         return await sql_configs(self, context, spec, base)
 
@@ -108,8 +108,8 @@ class SqlWorkload(Workload):
         The test opens a connection periodically and commits one row. This method also creates the table for those
         rows.
         """
-        from outlast.plugins.postgres.clients._connection_probe import SETUP
-        from outlast.plugins.postgres.clients.sql_load import create_tables
+        from outlast._internal.postgres.clients.connection_probe import SETUP
+        from outlast._internal.postgres.clients.sql_load import create_tables
 
         await create_tables(self, context.cluster, SETUP)
         dsns = list(dict.fromkeys(writer.dsn for writer in writers))
@@ -118,17 +118,17 @@ class SqlWorkload(Workload):
     def worker(self, config: WorkerConfig) -> Worker:
         """Return a worker for single statements or for transactions."""
         if self.statement:
-            from outlast.plugins.postgres.clients.sql_worker import SqlWorker
+            from outlast._internal.postgres.clients.sql_worker import SqlWorker
 
             return SqlWorker(config)
-        from outlast.plugins.postgres.clients.transaction_worker import TransactionWorker
+        from outlast._internal.postgres.clients.transaction_worker import TransactionWorker
 
         return TransactionWorker(config)
 
     @staticmethod
     async def read_back(load: FinishedLoad) -> FinalRead:
         """Read the values from the primary, and a hash of each table from every node."""
-        from outlast.plugins.postgres.clients.sql_final_read import SqlFinalRead
+        from outlast._internal.postgres.clients.sql_final_read import SqlFinalRead
 
         workloads = [workload for workload in load.workloads if isinstance(workload, SqlWorkload)]
         return await SqlFinalRead(
@@ -137,13 +137,13 @@ class SqlWorkload(Workload):
 
     def client_settings(self, cluster: Cluster, spec: WorkloadSpec, route: str) -> list[RenderedSettings]:
         """Return the settings of the workload's libpq connections."""
-        from outlast.plugins.postgres.clients.defaults import rendered_on_route
+        from outlast._internal.postgres.clients.defaults import rendered_on_route
 
         return [rendered_on_route(cluster, spec, route)]
 
     def check_restorable(self, drill: DrillSpec, cluster: Cluster) -> None:
         """Raise UnavailableError or ConfigError if the drill has a restore check that could not work."""
-        from outlast.plugins.postgres.backups.restored_final_read import check_restorable
+        from outlast._internal.postgres.backups.restored_final_read import check_restorable
 
         check_restorable(drill, cluster)
 
@@ -151,7 +151,7 @@ class SqlWorkload(Workload):
         self, cluster: Cluster, drill: DrillSpec, faults: Sequence[FaultRecord], progress: Progress
     ) -> RestoredRead | None:
         """Return the workloads' rows from a restored backup, or None if the drill has no restore check."""
-        from outlast.plugins.postgres.backups.restored_final_read import restored_final_read
+        from outlast._internal.postgres.backups.restored_final_read import restored_final_read
 
         return await restored_final_read(cluster, drill, faults, progress)
 

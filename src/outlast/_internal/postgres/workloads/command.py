@@ -14,18 +14,18 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, ClassVar
 
-from outlast.errors import ConfigError
-from outlast.history.op import Outcome
-from outlast.plugins.postgres._application.settings import COMMAND
-from outlast.plugins.postgres._application.workload import ApplicationWorkload
-from outlast.workloads.parameters import Parameter
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.workloads.parameters import Parameter
+from outlast._internal.postgres.application.settings import COMMAND
+from outlast._internal.postgres.application.workload import ApplicationWorkload
+from outlast._internal.results.history.op import Outcome
 
 if TYPE_CHECKING:
-    from outlast.config import WorkloadSpec
-    from outlast.systems.base import Cluster
-    from outlast.systems.defaults import RenderedSettings
-    from outlast.workloads.base import LoadContext
-    from outlast.workloads.config import WorkerConfig
+    from outlast._internal.base.config import WorkloadSpec
+    from outlast._internal.drill.workloads.base import LoadContext
+    from outlast._internal.drill.workloads.config import WorkerConfig
+    from outlast._internal.lab.interfaces.base import Cluster
+    from outlast._internal.lab.interfaces.defaults import RenderedSettings
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,7 +72,7 @@ class CommandWorkload(ApplicationWorkload):
 
     def client_settings(self, cluster: Cluster, spec: WorkloadSpec, route: str) -> list[RenderedSettings]:
         """Return the settings that Outlast passes to the program."""
-        from outlast.plugins.postgres.clients.defaults import rendered_clients
+        from outlast._internal.postgres.clients.defaults import rendered_clients
 
         return [rendered_clients(spec, self._own_dsn(cluster, spec, ""))]
 

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.history.op import NONE
-from outlast.plugins.postgres.workloads.base import READERS, SqlWorkload
-from outlast.plugins.postgres.workloads.micro_ops import number
-from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
-from outlast.workloads.base import Answers, Invocation, Options, Txn
-from outlast.workloads.parameters import Parameter
+from outlast._internal.drill.workloads.base import Answers, Invocation, Options, Txn
+from outlast._internal.drill.workloads.parameters import Parameter
+from outlast._internal.postgres.workloads.base import READERS, SqlWorkload
+from outlast._internal.postgres.workloads.micro_ops import number
+from outlast._internal.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
+from outlast._internal.results.history.op import NONE
 
 AMOUNT_MAX: Final = 5
 

@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.history.op import NONE
-from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
-from outlast.workloads.base import Invocation, Options, Txn, unique_number
-from outlast.workloads.parameters import Parameter, small_int
+from outlast._internal.drill.workloads.base import Invocation, Options, Txn, unique_number
+from outlast._internal.drill.workloads.parameters import Parameter, small_int
+from outlast._internal.postgres.workloads.base import SqlWorkload
+from outlast._internal.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
+from outlast._internal.results.history.op import NONE
 
 READ: Final = "healthcare-read"
 ACTION: Final = "outlast_appointment"

@@ -11,11 +11,11 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.plugins.postgres.workloads.micro_ops import PARAMETERS, micro_op_calls, number
-from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
-from outlast.workloads.base import Invocation, Options
-from outlast.workloads.parameters import Parameter
+from outlast._internal.drill.workloads.base import Invocation, Options
+from outlast._internal.drill.workloads.parameters import Parameter
+from outlast._internal.postgres.workloads.base import SqlWorkload
+from outlast._internal.postgres.workloads.micro_ops import PARAMETERS, micro_op_calls, number
+from outlast._internal.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
 
 _APPEND: Final = (
     "INSERT INTO outlast_list_append AS old (key, elements) VALUES ($1::bigint, ARRAY[$2::bigint]) "

@@ -19,13 +19,13 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.clock import now_ns
-from outlast.history.op import NONE
-from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.plugins.postgres.workloads.micro_ops import number, payload_text
-from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
-from outlast.workloads.base import Answers, Invocation, Options, Txn
-from outlast.workloads.parameters import Parameter, small_int
+from outlast._internal.base.clock import now_ns
+from outlast._internal.drill.workloads.base import Answers, Invocation, Options, Txn
+from outlast._internal.drill.workloads.parameters import Parameter, small_int
+from outlast._internal.postgres.workloads.base import SqlWorkload
+from outlast._internal.postgres.workloads.micro_ops import number, payload_text
+from outlast._internal.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
+from outlast._internal.results.history.op import NONE
 
 _NS_PER_MS: Final = 1_000_000
 _WRITE: Final = (

@@ -15,12 +15,12 @@ from collections.abc import Callable, Iterator, Mapping
 from random import Random
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.history.op import NONE
-from outlast.plugins.postgres.workloads.base import READERS
-from outlast.plugins.postgres.workloads.sql import TxnStep
-from outlast.workloads.base import Answers, Invocation, Options, Txn, small_number
-from outlast.workloads.parameters import small_int
+from outlast._internal.base.clock import now_ns
+from outlast._internal.drill.workloads.base import Answers, Invocation, Options, Txn, small_number
+from outlast._internal.drill.workloads.parameters import small_int
+from outlast._internal.postgres.workloads.base import READERS
+from outlast._internal.postgres.workloads.sql import TxnStep
+from outlast._internal.results.history.op import NONE
 
 PARAMETERS: Final = (
     small_int("keys", 5, "number of keys in use at a time", minimum=1),

@@ -11,10 +11,10 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.plugins.postgres.datasets.healthcare import HealthcareDataset
-from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY
-from outlast.workloads.base import PROCESS_SHIFT, Invocation, Options, numbered_invocations
+from outlast._internal.drill.workloads.base import PROCESS_SHIFT, Invocation, Options, numbered_invocations
+from outlast._internal.postgres.datasets.healthcare import HealthcareDataset
+from outlast._internal.postgres.workloads.base import SqlWorkload
+from outlast._internal.postgres.workloads.sql import READ_BY, SERVED_BY
 
 _PREFIX: Final = "BENCH-"
 _OURS: Final = f"medical_record_number LIKE '{_PREFIX}%'"

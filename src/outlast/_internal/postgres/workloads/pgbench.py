@@ -14,17 +14,17 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, Final
 
-from outlast.errors import ConfigError
-from outlast.history.op import Outcome
-from outlast.plugins.postgres._application.settings import PGBENCH, ProgramSettings
-from outlast.plugins.postgres._application.workload import ApplicationWorkload
-from outlast.plugins.postgres.workloads.base import refuse_tls
-from outlast.workloads.parameters import Parameter
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.workloads.parameters import Parameter
+from outlast._internal.postgres.application.settings import PGBENCH, ProgramSettings
+from outlast._internal.postgres.application.workload import ApplicationWorkload
+from outlast._internal.postgres.workloads.base import refuse_tls
+from outlast._internal.results.history.op import Outcome
 
 if TYPE_CHECKING:
-    from outlast.config import ClusterSpec, WorkloadSpec
-    from outlast.workloads.base import LoadContext, Worker
-    from outlast.workloads.config import WorkerConfig
+    from outlast._internal.base.config import ClusterSpec, WorkloadSpec
+    from outlast._internal.drill.workloads.base import LoadContext, Worker
+    from outlast._internal.drill.workloads.config import WorkerConfig
 
 FOREVER_S: Final = 864000
 _RATE_PER_S_MIN: Final = 5
@@ -115,8 +115,8 @@ class PgbenchWorkload(ApplicationWorkload):
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
         """Create the tables if needed, copy the scripts to the host, and return the single worker's configuration."""
-        from outlast.plugins.postgres._own_data.section import DATA
-        from outlast.plugins.postgres.clients.sql_load import create_tables
+        from outlast._internal.postgres.clients.sql_load import create_tables
+        from outlast._internal.postgres.own_data.section import DATA
 
         settings = self._settings(spec.params)
         scripts = _scripts(settings)
@@ -137,7 +137,7 @@ class PgbenchWorkload(ApplicationWorkload):
 
     def worker(self, config: WorkerConfig) -> Worker:
         """Return a worker that counts pgbench's transactions."""
-        from outlast.plugins.postgres.clients._pgbench_worker import PgbenchWorker
+        from outlast._internal.postgres.clients.pgbench_worker import PgbenchWorker
 
         return PgbenchWorker(config)
 
@@ -165,7 +165,7 @@ class PgbenchWorkload(ApplicationWorkload):
 
     def heard(self, line: str) -> Outcome | None:
         """Return OK for a progress line with transactions, FAIL for one without, and None for any other line."""
-        from outlast.plugins.postgres.clients._pgbench_worker import PROGRESS_LINE
+        from outlast._internal.postgres.clients.pgbench_worker import PROGRESS_LINE
 
         progress = PROGRESS_LINE.match(line)
         if progress is None:

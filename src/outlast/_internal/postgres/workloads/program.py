@@ -8,14 +8,14 @@ from pathlib import Path
 from random import Random
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
-from outlast.errors import ConfigError
-from outlast.history.op import Outcome
-from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.workloads.base import Invocation, LoadContext, Options, Worker
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.workloads.base import Invocation, LoadContext, Options, Worker
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.workloads.base import SqlWorkload
+from outlast._internal.results.history.op import Outcome
 
 if TYPE_CHECKING:
-    from outlast.config import WorkloadSpec
+    from outlast._internal.base.config import WorkloadSpec
 
 _LIBPQ_CONNECT_LEAST_S: Final = 2
 """The shortest connect_timeout that libpq honours before version 17. A shorter value is rounded up to this."""
@@ -25,7 +25,7 @@ class ProgramWorkload(SqlWorkload):
     """Runs a program with the connection settings in its environment, and records what its output reports."""
 
     _uses_libpq = False
-    worker_module: ClassVar[str] = "outlast.plugins.postgres.clients.own_program"
+    worker_module: ClassVar[str] = "outlast._internal.postgres.clients.own_program"
     names_timelines: ClassVar[bool] = False
     restarts: ClassVar[bool] = False
     """Whether the program is started again if it exits before the workload's duration is over."""
@@ -89,9 +89,9 @@ class ProgramWorkload(SqlWorkload):
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
         """Copy the program's files to the client host, and return the single worker's configuration."""
-        from outlast.plugins.postgres.clients.own_program import CLIENTS
-        from outlast.plugins.postgres.clients.program_files import stage_program
-        from outlast.plugins.postgres.clients.sql_load import connected
+        from outlast._internal.postgres.clients.own_program import CLIENTS
+        from outlast._internal.postgres.clients.program_files import stage_program
+        from outlast._internal.postgres.clients.sql_load import connected
 
         written = self.argv(spec.params, spec.clients.follow)
         argv, folder = stage_program(written, Path.cwd(), context.host.folder / f"{spec.name}-files")
@@ -102,6 +102,6 @@ class ProgramWorkload(SqlWorkload):
 
     def worker(self, config: WorkerConfig) -> Worker:
         """Return the worker that runs the program."""
-        from outlast.plugins.postgres.clients.own_program import ProgramWorker
+        from outlast._internal.postgres.clients.own_program import ProgramWorker
 
         return ProgramWorker(config)

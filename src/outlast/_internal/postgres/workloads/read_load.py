@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.history.op import NONE
-from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.plugins.postgres.workloads.soak_writer import COLUMNS, TABLE
-from outlast.plugins.postgres.workloads.sql import READ_BY, TxnStep
-from outlast.workloads.base import Invocation, Options, Txn
-from outlast.workloads.parameters import Parameter, small_int
+from outlast._internal.drill.workloads.base import Invocation, Options, Txn
+from outlast._internal.drill.workloads.parameters import Parameter, small_int
+from outlast._internal.postgres.workloads.base import SqlWorkload
+from outlast._internal.postgres.workloads.soak_writer import COLUMNS, TABLE
+from outlast._internal.postgres.workloads.sql import READ_BY, TxnStep
+from outlast._internal.results.history.op import NONE
 
 FUNCTION: Final = "read-load"
 PAUSE_MS: Final = 50

@@ -7,14 +7,14 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.clock import now_ns
-from outlast.history.op import NONE
-from outlast.plugins.postgres.workloads.base import READERS, SqlWorkload
-from outlast.plugins.postgres.workloads.micro_ops import number
-from outlast.plugins.postgres.workloads.rw_register import READ, WRITE
-from outlast.plugins.postgres.workloads.sql import SERVED_BY, TxnStep
-from outlast.workloads.base import Answers, Invocation, Options, Txn
-from outlast.workloads.parameters import Parameter, small_int
+from outlast._internal.base.clock import now_ns
+from outlast._internal.drill.workloads.base import Answers, Invocation, Options, Txn
+from outlast._internal.drill.workloads.parameters import Parameter, small_int
+from outlast._internal.postgres.workloads.base import READERS, SqlWorkload
+from outlast._internal.postgres.workloads.micro_ops import number
+from outlast._internal.postgres.workloads.rw_register import READ, WRITE
+from outlast._internal.postgres.workloads.sql import SERVED_BY, TxnStep
+from outlast._internal.results.history.op import NONE
 
 VALUES: Final = 5
 """The number of distinct values. It is small so that a compare-and-set often finds the value that it expects."""

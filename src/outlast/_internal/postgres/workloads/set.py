@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.history.op import NONE
-from outlast.plugins.postgres.workloads.base import READERS, SqlWorkload
-from outlast.plugins.postgres.workloads.micro_ops import number
-from outlast.plugins.postgres.workloads.sql import PLAIN_READ_BY, SERVED_BY, TxnStep
-from outlast.workloads.base import Answers, Invocation, Options, Txn, small_number
-from outlast.workloads.parameters import Parameter
+from outlast._internal.drill.workloads.base import Answers, Invocation, Options, Txn, small_number
+from outlast._internal.drill.workloads.parameters import Parameter
+from outlast._internal.postgres.workloads.base import READERS, SqlWorkload
+from outlast._internal.postgres.workloads.micro_ops import number
+from outlast._internal.postgres.workloads.sql import PLAIN_READ_BY, SERVED_BY, TxnStep
+from outlast._internal.results.history.op import NONE
 
 READ_SHARE: Final = 0.05
 """The fraction of operations that are reads. It is small because each read returns the entire set."""

@@ -17,17 +17,17 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.history.op import NONE, NOT_OURS
-from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.plugins.postgres.workloads.soak_rows import (
+from outlast._internal.drill.workloads.base import PROCESS_SHIFT, Answers, Invocation, Options, Txn
+from outlast._internal.postgres.workloads.base import SqlWorkload
+from outlast._internal.postgres.workloads.soak_rows import (
     BATCH_ROWS,
     INSERT,
     UPDATE,
     UPDATE_ROWS,
     row_name,
 )
-from outlast.plugins.postgres.workloads.sql import SERVED_BY, TxnStep
-from outlast.workloads.base import PROCESS_SHIFT, Answers, Invocation, Options, Txn
+from outlast._internal.postgres.workloads.sql import SERVED_BY, TxnStep
+from outlast._internal.results.history.op import NONE, NOT_OURS
 
 TABLE: Final = "test_data"
 BATCHES_PER_UPDATE: Final = 5

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import ClassVar, Final, NamedTuple, Protocol, runtime_checkable
 
-from outlast.plugins.postgres.servers._start_time import SERVER_START
-from outlast.plugins.postgres.servers.dsn import SERVER_ADDRESS
+from outlast._internal.postgres.servers.dsn import SERVER_ADDRESS
+from outlast._internal.postgres.servers.start_time import SERVER_START
 
 _NODE: Final = f"coalesce(current_setting('outlast.node', true), {SERVER_ADDRESS} || {SERVER_START})"
 

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.plugins.postgres.workloads.sql import SERVED_BY
-from outlast.workloads.base import Invocation, Options, numbered_invocations
+from outlast._internal.drill.workloads.base import Invocation, Options, numbered_invocations
+from outlast._internal.postgres.workloads.base import SqlWorkload
+from outlast._internal.postgres.workloads.sql import SERVED_BY
 
 TABLE: Final = "ha_test_transactions"
 _PREFIX: Final = "outlast-"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
-from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 
 
 def finding_of(

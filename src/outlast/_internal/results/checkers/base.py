@@ -9,11 +9,11 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Protocol
 
-from outlast.checkers._terms import Obstacle
-from outlast.checkers.causes.cause import Cause
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.units import NS_PER_S
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.checkers.terms import Obstacle
+from outlast._internal.results.history.history import History
 
 
 class Verdict(StrEnum):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.checkers.definition import CheckDefinition, Slowed
+from outlast._internal.results.checkers.definition import CheckDefinition, Slowed
 
 CHECKS: Final = (
     CheckDefinition("fault_effects", title="Did the faults take effect, and were they healed?"),

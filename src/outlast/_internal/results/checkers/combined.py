@@ -6,9 +6,9 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from outlast.checkers.availability.requests import OnRequests
-from outlast.checkers.base import Checker, Finding, Verdict, omitted_cases, worst
-from outlast.history.history import History
+from outlast._internal.results.checkers.availability.requests import OnRequests
+from outlast._internal.results.checkers.base import Checker, Finding, Verdict, omitted_cases, worst
+from outlast._internal.results.history.history import History
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,13 +13,13 @@ from enum import Enum, StrEnum, auto
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
-from outlast.errors import ConfigError
-from outlast.registry import Registry, warn_once
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.registry import Registry, warn_once
 
 if TYPE_CHECKING:
-    from outlast.checkers.base import Checker
-    from outlast.checkers.causes.rules import SymptomKind
-    from outlast.config import DrillSpec
+    from outlast._internal.base.config import DrillSpec
+    from outlast._internal.results.checkers.base import Checker
+    from outlast._internal.results.checkers.causes.rules import SymptomKind
 
 Limit = bool | int | float
 
@@ -316,7 +316,7 @@ class Terms:
             add_up: Whether to sum the checker's values if the workload's clients are checked separately.
         """
         # Imported late because it loads numpy.
-        from outlast.checkers.availability.requests import Access, OnRequests, Requests
+        from outlast._internal.results.checkers.availability.requests import Access, OnRequests, Requests
 
         if self.traits.checker_on_requests:
             return self.traits.checker_on_requests(self, checker, add_up)

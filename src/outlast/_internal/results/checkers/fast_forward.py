@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.definition import definition_of
-from outlast.history.fast_forward import FAST_FORWARD, detection_skips, is_fast_forwarded
-from outlast.history.history import History
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.definition import definition_of
+from outlast._internal.results.history.fast_forward import FAST_FORWARD, detection_skips, is_fast_forwarded
+from outlast._internal.results.history.history import History
 
 
 def flattered_limit(finding: str) -> str:

@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from outlast.checkers.availability._moments import held_until_ns
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.definition import definition_of
-from outlast.history.history import Ending, FaultRecord, History
-from outlast.history.wording import plural
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.availability.moments import held_until_ns
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.definition import definition_of
+from outlast._internal.results.history.history import Ending, FaultRecord, History
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,17 +8,17 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from outlast.checkers.base import Checker, Finding, Verdict, run_checker
-from outlast.checkers.durability.writes import nothing_acknowledged
-from outlast.checkers.model_support import unjudgeable
-from outlast.checkers.models import MODEL_DEFINITIONS, STRICT, model_for, model_names
-from outlast.checkers.transactions.consistency import LEVELS
-from outlast.clock import deadline_ns, seconds_until
-from outlast.errors import ConfigError, HistoryError
-from outlast.history.documents import JSON
-from outlast.history.dropped import dropped_from
-from outlast.history.history import History
-from outlast.history.op import Outcome
+from outlast._internal.base.clock import deadline_ns, seconds_until
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HistoryError
+from outlast._internal.results.checkers.base import Checker, Finding, Verdict, run_checker
+from outlast._internal.results.checkers.durability.writes import nothing_acknowledged
+from outlast._internal.results.checkers.model_support import unjudgeable
+from outlast._internal.results.checkers.models import MODEL_DEFINITIONS, STRICT, model_for, model_names
+from outlast._internal.results.checkers.transactions.consistency import LEVELS
+from outlast._internal.results.history.dropped import dropped_from
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Outcome
 
 DEFAULT_TIMEOUT_S: Final = 600.0
 """The default time limit for all checkers of a history together."""

@@ -6,16 +6,16 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.consistency.stale_reads import WITHOUT_FAILOVER
-from outlast.checkers.definition import definition_of
-from outlast.history._lab_differences import (
+from outlast._internal.base.lab_differences import (
     ACCEPT_OPTION,
     ReplacedPart,
     decisive_summary,
     described,
     differences_in,
 )
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.consistency.stale_reads import WITHOUT_FAILOVER
+from outlast._internal.results.checkers.definition import definition_of
 
 DIFFERENCES_CHECK: Final = "differences"
 _SERVER_SYMPTOMS: Final = ("lost-writes", "two-writers", "failover", "node-behind", "restore")

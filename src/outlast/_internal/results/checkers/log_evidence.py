@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history.history import History
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.history import History
 
 QUOTES_MAX: Final = 6
 

@@ -11,11 +11,11 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.base import Verdict
-from outlast.checkers.models import ModelDefinition, model_for
-from outlast.checkers.values import any_of
-from outlast.history.dropped import Dropped, dropped_from
-from outlast.history.op import Ops, Outcome
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.checkers.models import ModelDefinition, model_for
+from outlast._internal.results.checkers.values import any_of
+from outlast._internal.results.history.dropped import Dropped, dropped_from
+from outlast._internal.results.history.op import Ops, Outcome
 
 _MICRO_OPS: Final = re.compile(r'\[\s*\[\s*":?(?:r|w|read|write|append)"')
 

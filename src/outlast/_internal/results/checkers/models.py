@@ -6,25 +6,25 @@ from collections.abc import Callable, Set
 from dataclasses import KW_ONLY, dataclass
 from typing import Final
 
-from outlast.checkers.base import Checker
-from outlast.checkers.consistency.counter import CounterBounds
-from outlast.checkers.consistency.sessions import SessionGuarantees
-from outlast.checkers.consistency.set_full import SetFull
-from outlast.checkers.consistency.unique_ids import UniqueIds
-from outlast.checkers.consistency.visible_in_order import Comments, Sequential
-from outlast.checkers.linearizable.check import Linearizable
-from outlast.checkers.linearizable.models import MODELS as LINEARIZABLE_MODELS
-from outlast.checkers.logs.kafka import FUNCTIONS as KAFKA_FUNCTIONS
-from outlast.checkers.logs.kafka import KafkaQueue
-from outlast.checkers.logs.log import Log
-from outlast.checkers.logs.total_queue import TotalQueue
-from outlast.checkers.transactions.bank import Bank
-from outlast.checkers.transactions.check import ListAppend, RwRegister
-from outlast.checkers.transactions.long_fork import LongFork
-from outlast.history.documents import JSON
-from outlast.history.op import Ops
-from outlast.history.values import freeze
-from outlast.registry import Registry
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.registry import Registry
+from outlast._internal.results.checkers.base import Checker
+from outlast._internal.results.checkers.consistency.counter import CounterBounds
+from outlast._internal.results.checkers.consistency.sessions import SessionGuarantees
+from outlast._internal.results.checkers.consistency.set_full import SetFull
+from outlast._internal.results.checkers.consistency.unique_ids import UniqueIds
+from outlast._internal.results.checkers.consistency.visible_in_order import Comments, Sequential
+from outlast._internal.results.checkers.linearizable.check import Linearizable
+from outlast._internal.results.checkers.linearizable.models import MODELS as LINEARIZABLE_MODELS
+from outlast._internal.results.checkers.logs.kafka import FUNCTIONS as KAFKA_FUNCTIONS
+from outlast._internal.results.checkers.logs.kafka import KafkaQueue
+from outlast._internal.results.checkers.logs.log import Log
+from outlast._internal.results.checkers.logs.total_queue import TotalQueue
+from outlast._internal.results.checkers.transactions.bank import Bank
+from outlast._internal.results.checkers.transactions.check import ListAppend, RwRegister
+from outlast._internal.results.checkers.transactions.long_fork import LongFork
+from outlast._internal.results.history.op import Ops
+from outlast._internal.results.history.values import freeze
 
 STRICT: Final = "strict-serializable"
 

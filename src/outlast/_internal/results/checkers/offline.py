@@ -12,19 +12,19 @@ import os
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from outlast.checkers.base import Finding, Verdict, worst
-from outlast.checkers.judge import DEFAULT_TIMEOUT_S, checkers_for, judge
-from outlast.checkers.models import STRICT, model_names
-from outlast.clock import deadline_ns
-from outlast.errors import ConfigError, HistoryError
-from outlast.former_name import current_format
-from outlast.history.documents import JSON
-from outlast.history.formats import guess_format, read_history, read_history_text
-from outlast.history.formats.definition import FORMAT_DEFINITIONS, format_names
-from outlast.history.formats.guess import guess_of, guess_text_format
-from outlast.history.formats.limits import DEFAULT_MAX_BYTES, ReadingTimeoutError
-from outlast.history.history import History
-from outlast.history.sketch import sketch
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HistoryError
+from outlast._internal.base.former_name import current_format
+from outlast._internal.results.checkers.base import Finding, Verdict, worst
+from outlast._internal.results.checkers.judge import DEFAULT_TIMEOUT_S, checkers_for, judge
+from outlast._internal.results.checkers.models import STRICT, model_names
+from outlast._internal.results.history.formats import guess_format, read_history, read_history_text
+from outlast._internal.results.history.formats.definition import FORMAT_DEFINITIONS, format_names
+from outlast._internal.results.history.formats.guess import guess_of, guess_text_format
+from outlast._internal.results.history.formats.limits import DEFAULT_MAX_BYTES, ReadingTimeoutError
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.sketch import sketch
 
 
 @dataclass(frozen=True, slots=True)

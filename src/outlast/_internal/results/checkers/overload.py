@@ -13,19 +13,24 @@ from typing import ClassVar, Final
 
 import numpy as np
 
-from outlast.checkers._refusals import refusal_reason
-from outlast.checkers.availability._healing import HEALED_MEANWHILE
-from outlast.checkers.availability.rejoin import HELD_S
-from outlast.checkers.availability.windows import fault_windows, outside
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.definition import Slowed, definition_of
-from outlast.checkers.overload_delay import OUTAGE_DELAY_S_MAX, Overload, is_starved, unexplained
-from outlast.history.access import without_probes
-from outlast.history.documents import JSON
-from outlast.history.history import FaultRecord, History
-from outlast.history.lateness import Lateness
-from outlast.history.op import UNSENT, Mask, Ops, Outcome
-from outlast.units import NS_PER_S
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.availability.healing import HEALED_MEANWHILE
+from outlast._internal.results.checkers.availability.rejoin import HELD_S
+from outlast._internal.results.checkers.availability.windows import fault_windows, outside
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.definition import Slowed, definition_of
+from outlast._internal.results.checkers.overload_delay import (
+    OUTAGE_DELAY_S_MAX,
+    Overload,
+    is_starved,
+    unexplained,
+)
+from outlast._internal.results.checkers.refusals import refusal_reason
+from outlast._internal.results.history.access import without_probes
+from outlast._internal.results.history.history import FaultRecord, History
+from outlast._internal.results.history.lateness import Lateness
+from outlast._internal.results.history.op import UNSENT, Mask, Ops, Outcome
 
 WANTED_SHARE_MAX: Final = 0.5
 """The limit on CPU pressure, which is the fraction of time in which some process waited for a CPU.

@@ -11,14 +11,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast import timeout_scaling
-from outlast.checkers.availability.rejoin import last_healing_ns
-from outlast.checkers.base import Finding
-from outlast.checkers.definition import Slowed, definition_of
-from outlast.history.history import FaultRecord, History
-from outlast.history.lateness import Lateness
-from outlast.history.op import NEVER
-from outlast.units import NS_PER_S
+from outlast._internal.base import timeout_scaling
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.availability.rejoin import last_healing_ns
+from outlast._internal.results.checkers.base import Finding
+from outlast._internal.results.checkers.definition import Slowed, definition_of
+from outlast._internal.results.history.history import FaultRecord, History
+from outlast._internal.results.history.lateness import Lateness
+from outlast._internal.results.history.op import NEVER
 
 SLOWDOWN_MAX: Final = 16.0
 """The largest slowdown assumed for CPU-bound processes.

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.causes.cause import Cause
-from outlast.history.store import RunDocument
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.history.store import RunDocument
 
 SUPERVISION: Final = "supervision"
 """The name of the finding that reports the failure, and the key of its description in the run's notes."""

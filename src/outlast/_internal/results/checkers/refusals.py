@@ -9,14 +9,14 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.availability.windows import fault_windows, outside
-from outlast.checkers.base import Finding
-from outlast.checkers.definition import Slowed, definition_of
-from outlast.history.access import without_probes
-from outlast.history.history import History
-from outlast.history.op import UNSENT, Mask, Outcome
-from outlast.history.wording import plural
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.availability.windows import fault_windows, outside
+from outlast._internal.results.checkers.base import Finding
+from outlast._internal.results.checkers.definition import Slowed, definition_of
+from outlast._internal.results.history.access import without_probes
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import UNSENT, Mask, Outcome
 
 REFUSALS: Final = ("28", "3D", "42501", "53100")
 """The SQLSTATEs and classes for a rejected login, a missing database, a missing privilege and a full disk.

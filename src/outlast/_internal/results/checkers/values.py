@@ -8,10 +8,10 @@ from typing import Any
 
 import numpy as np
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.errors import HistoryError
-from outlast.history.op import I64, NONE, Ops, Outcome
-from outlast.units import format_lsn
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.units import format_lsn
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.history.op import I64, NONE, Ops, Outcome
 
 
 def value_of(ops: Ops, index: int) -> Any:

@@ -6,10 +6,10 @@ from typing import Any, Final
 
 import numpy as np
 
-from outlast.errors import PluginError
-from outlast.history._programs import commit_function
-from outlast.history.op import Mask, Ops
-from outlast.registry import Registry
+from outlast._internal.base.errors import PluginError
+from outlast._internal.base.registry import Registry
+from outlast._internal.results.history.op import Mask, Ops
+from outlast._internal.results.history.programs import commit_function
 
 _READ_FUNCTIONS: Final = ("read", "take")
 _READ_SUFFIX: Final = "-read"

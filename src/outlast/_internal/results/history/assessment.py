@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Final, Literal
 
-from outlast.history._lab_differences import LabDifference
-from outlast.history._review import ReviewItem
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.results.history.review import ReviewItem
 
 DOWNTIME_SUFFIX: Final = ":downtime"
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from outlast.history.assessment import RecoveryObjectives, UntestedItem
+from outlast._internal.results.history.assessment import RecoveryObjectives, UntestedItem
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -13,11 +13,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HistoryError
-from outlast.files import write_atomic
-from outlast.history.assessment import Assessment
-from outlast.history.documents import document_of
-from outlast.history.envelope import read_envelope
+from outlast._internal.base.documents import document_of
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.results.history.assessment import Assessment
+from outlast._internal.results.history.envelope import read_envelope
 
 FILE: Final = "assessment.json"
 FORMAT: Final = "outlast-assessment"

@@ -19,9 +19,9 @@ from dataclasses import asdict, dataclass, fields
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from outlast.errors import HistoryError, UnavailableError
-from outlast.files import atomic_path, write_atomic
-from outlast.history.envelope import read_envelope
+from outlast._internal.base.errors import HistoryError, UnavailableError
+from outlast._internal.base.files import atomic_path, write_atomic
+from outlast._internal.results.history.envelope import read_envelope
 
 if TYPE_CHECKING:
     from arro3.core import Schema

@@ -8,10 +8,9 @@ from __future__ import annotations
 import json
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from outlast.errors import HistoryError
-from outlast.moved import moved_names
+from outlast._internal.base.errors import HistoryError
 
 CHANGES_FILE: Final = "changes.jsonl"
 
@@ -89,7 +88,3 @@ def read_changes(folder: Path) -> tuple[StreamEvent, ...]:
         return ()
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise HistoryError(f"cannot read the change stream: {error}", file=str(path)) from error
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.history.documents import JSON, Documented
+from outlast._internal.base.documents import JSON, Documented
 
 CLUSTER_LOGS: Final = "logs"
 """The key under which a run's ``notes`` (its free-form metadata) store the log lines and events."""

@@ -10,7 +10,7 @@ import json
 from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
-from outlast.errors import HistoryError
+from outlast._internal.base.errors import HistoryError
 
 CONNECTIONS_FILE: Final = "connections.jsonl"
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.history.op import Ops
+from outlast._internal.results.history.op import Ops
 
 _REASONS_SHOWN: Final = 3
 

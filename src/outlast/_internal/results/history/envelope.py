@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Any, Final
 
 import outlast
-from outlast.errors import HistoryError
-from outlast.former_name import FORMER_NAME
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.former_name import FORMER_NAME
 
 RUN_VERSION: Final = 1
 """The format version of ``run.json``.

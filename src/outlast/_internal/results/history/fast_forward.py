@@ -9,8 +9,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.history.documents import Documented
-from outlast.history.history import FaultRecord
+from outlast._internal.base.documents import Documented
+from outlast._internal.results.history.history import FaultRecord
 
 FAST_FORWARD: Final = "fast_forward"
 """The name of the option that skips failure detection: in a drill file, in a fault's details, and as a check."""

@@ -18,8 +18,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.files import atomic_path
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.files import atomic_path
 
 FINISHED: Final = 0
 CRASHED: Final = -1

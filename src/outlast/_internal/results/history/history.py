@@ -11,16 +11,16 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
-from outlast.history.documents import JSON
+from outlast._internal.base.documents import JSON
 
 if TYPE_CHECKING:  # some of these import numpy, which most commands do not need
-    from outlast.history._connections import ConnectionAttempt
-    from outlast.history._features import FeatureRecord
-    from outlast.history._programs import ProgramRecord
-    from outlast.history.changes import StreamEvent
-    from outlast.history.lateness import Lateness
-    from outlast.history.op import I64, Ops
-    from outlast.history.operator_actions import OperatorAction
+    from outlast._internal.results.history.changes import StreamEvent
+    from outlast._internal.results.history.connections import ConnectionAttempt
+    from outlast._internal.results.history.features import FeatureRecord
+    from outlast._internal.results.history.lateness import Lateness
+    from outlast._internal.results.history.op import I64, Ops
+    from outlast._internal.results.history.operator_actions import OperatorAction
+    from outlast._internal.results.history.programs import ProgramRecord
 
 
 POWER_LOSS: Final = "power_loss"

@@ -12,10 +12,10 @@ from typing import Final
 
 import numpy as np
 
-from outlast.history.documents import Documented
-from outlast.history.op import ABANDONED, I64, NEVER, NONE, Mask, Ops, Outcome
-from outlast.history.wording import plural
-from outlast.units import NS_PER_S
+from outlast._internal.base.documents import Documented
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import plural
+from outlast._internal.results.history.op import ABANDONED, I64, NEVER, NONE, Mask, Ops, Outcome
 
 TIMEOUT: Final = "timeout"
 """The error of a request that was not answered in time."""

@@ -6,7 +6,7 @@ from bisect import bisect_left, bisect_right
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
 
 SPAN_NS_MIN: Final = NS_PER_S // 2
 """The shortest period over which CPU pressure is computed. Over a few milliseconds, any machine can look overloaded."""

@@ -1,6 +1,6 @@
 """Reads the live status of a run: one small file in its directory, replaced atomically up to twice a second.
 
-``outlast.run.live_feed`` writes ``RUN/live.json``. Its readers include ``status``, the exporter and the live page.
+``drill.run.live_feed`` writes ``RUN/live.json``. Its readers include ``status``, the exporter and the live page.
 A file named ``live-run`` in a lab's directory points to the lab's newest run. The metrics exporter runs on a lab host,
 which cannot see the lab's other directories. The exporter therefore gets its own copy of ``live-run``. This module
 keeps its imports to a minimum.
@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import now_ns, seconds_between
+from outlast._internal.base.clock import now_ns, seconds_between
 
 FILE: Final = "live.json"
 POINTER: Final = "live-run"

@@ -12,9 +12,9 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import wall_ms
-from outlast.files import write_atomic
-from outlast.history.live import Live, read_live
+from outlast._internal.base.clock import wall_ms
+from outlast._internal.base.files import write_atomic
+from outlast._internal.results.history.live import Live, read_live
 
 SAMPLES_FILE: Final = "live-samples.jsonl"
 SAMPLES_KEPT: Final = 900

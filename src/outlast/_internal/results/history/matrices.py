@@ -9,10 +9,10 @@ import json
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HistoryError
-from outlast.files import write_atomic
-from outlast.history.documents import JSON
-from outlast.history.envelope import read_envelope
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.results.history.envelope import read_envelope
 
 FILE: Final = "matrix.json"
 FORMAT: Final = "outlast-matrix"

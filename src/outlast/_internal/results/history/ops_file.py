@@ -17,10 +17,10 @@ from arro3.core import Array, Table
 from arro3.io import read_ipc, write_ipc
 from nanoarrow.c_array import CArray, CArrayView
 
-from outlast.errors import HistoryError
-from outlast.files import atomic_path
-from outlast.history import arrow
-from outlast.history.op import NEVER, NONE, Ops
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.files import atomic_path
+from outlast._internal.results.history import arrow
+from outlast._internal.results.history.op import NEVER, NONE, Ops
 
 _BATCH_OPS: Final = 1 << 17
 _PLAIN: Final = {

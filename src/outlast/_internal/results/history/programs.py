@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.history._steady_state import SteadyState
+from outlast._internal.results.history.steady_state import SteadyState
 
 OUTPUT_FILE: Final = "output.log"
 COMMITS_SUFFIX: Final = "-commits"

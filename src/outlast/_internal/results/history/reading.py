@@ -18,12 +18,20 @@ from nanoarrow import c_array_stream
 from nanoarrow.c_array import CArray, CArrayView
 from nanoarrow.ipc import InputStream
 
-from outlast.errors import HistoryError
-from outlast.history import arrow
-from outlast.history._server_names import node_named
-from outlast.history.op import NEVER, Ops, Outcome, event_positions
-from outlast.history.recorder import COLUMNS, ROW_COLUMNS
-from outlast.history.tail import NAMES_FILE, OPS_FILE, TAIL_FILE, Half, Rows, Tail, open_tail
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history import arrow
+from outlast._internal.results.history.op import NEVER, Ops, Outcome, event_positions
+from outlast._internal.results.history.recorder import COLUMNS, ROW_COLUMNS
+from outlast._internal.results.history.server_names import node_named
+from outlast._internal.results.history.tail import (
+    NAMES_FILE,
+    OPS_FILE,
+    TAIL_FILE,
+    Half,
+    Rows,
+    Tail,
+    open_tail,
+)
 
 _ATTEMPTS_MAX: Final = 50
 

@@ -24,10 +24,10 @@ import nanoarrow as na
 import numpy as np
 from nanoarrow.ipc import StreamWriter
 
-from outlast.errors import HarnessError, HistoryError
-from outlast.history import arrow
-from outlast.history.op import Outcome
-from outlast.history.tail import (
+from outlast._internal.base.errors import HarnessError, HistoryError
+from outlast._internal.results.history import arrow
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.tail import (
     COMPLETION_AT,
     HALF_HEAP_BYTES,
     HALF_ROWS,

@@ -12,8 +12,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HistoryError
-from outlast.files import write_atomic
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.files import write_atomic
 
 STARTED_AT: Final = "@"
 _FILE: Final = "servers.json"

@@ -16,9 +16,9 @@ from __future__ import annotations
 import json
 from typing import Any, Final
 
-from outlast.errors import HistoryError
-from outlast.history.formats.events import EventPairer
-from outlast.history.op import Ops, Outcome
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.op import Ops, Outcome
 
 _ENDS: Final = {"ok": Outcome.OK, "fail": Outcome.FAIL, "info": Outcome.INFO}
 _WHOLE: Final = {"does": Outcome.OK, "fails": Outcome.FAIL, "maybe": Outcome.INFO}

@@ -24,15 +24,14 @@ from zipfile import BadZipFile
 
 import numpy as np
 
-from outlast.errors import HistoryError
-from outlast.files import atomic_path, write_atomic
-from outlast.history._connections import CONNECTIONS_FILE, read_attempts
-from outlast.history._features import FeatureRecord
-from outlast.history._programs import ProgramRecord
-from outlast.history.changes import CHANGES_FILE, event_line, read_changes
-from outlast.history.documents import JSON, document_of, value_of
-from outlast.history.envelope import RUN_VERSION, read_envelope
-from outlast.history.history import (
+from outlast._internal.base.documents import JSON, document_of, value_of
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.files import atomic_path, write_atomic
+from outlast._internal.results.history.changes import CHANGES_FILE, event_line, read_changes
+from outlast._internal.results.history.connections import CONNECTIONS_FILE, read_attempts
+from outlast._internal.results.history.envelope import RUN_VERSION, read_envelope
+from outlast._internal.results.history.features import FeatureRecord
+from outlast._internal.results.history.history import (
     FaultRecord,
     FinalRead,
     History,
@@ -41,11 +40,12 @@ from outlast.history.history import (
     RestoredRead,
     Said,
 )
-from outlast.history.lateness import Lateness
-from outlast.history.op import I64, Ops
-from outlast.history.operator_actions import OperatorAction
-from outlast.history.ops_file import load_ops, write_ops
-from outlast.history.reading import read_ops
+from outlast._internal.results.history.lateness import Lateness
+from outlast._internal.results.history.op import I64, Ops
+from outlast._internal.results.history.operator_actions import OperatorAction
+from outlast._internal.results.history.ops_file import load_ops, write_ops
+from outlast._internal.results.history.programs import ProgramRecord
+from outlast._internal.results.history.reading import read_ops
 
 FORMAT_VERSION: Final = RUN_VERSION
 RECORDINGS: Final = "ops"

@@ -30,8 +30,8 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
-from outlast.errors import HistoryError
-from outlast.history.op import NONE
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.op import NONE
 
 TAIL_FILE: Final = "tail.bin"
 OPS_FILE: Final = "ops.arrow"

@@ -17,10 +17,10 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
-from outlast.errors import HistoryError
-from outlast.gc_pause import pause_gc
-from outlast.history.op import I32, I64, NONE, U8, Mask, Ops, Outcome
-from outlast.history.values import freeze, written
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.gc_pause import pause_gc
+from outlast._internal.results.history.op import I32, I64, NONE, U8, Mask, Ops, Outcome
+from outlast._internal.results.history.values import freeze, written
 
 _CHUNK_OPS: Final = 20_000
 _CHUNK_CHARACTERS: Final = 1 << 17

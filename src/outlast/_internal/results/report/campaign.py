@@ -8,11 +8,11 @@ from collections.abc import Iterator
 from rich.console import Console
 from rich.table import Table
 
-from outlast.history.wording import plural
-from outlast.report.campaign_report import CampaignCell, CampaignReport
-from outlast.report.lines import Lines
-from outlast.report.literal import literal_text
-from outlast.report.statistics import Comparison, Quantile, wilson
+from outlast._internal.base.wording import plural
+from outlast._internal.results.report.campaign_report import CampaignCell, CampaignReport
+from outlast._internal.results.report.lines import Lines
+from outlast._internal.results.report.literal import literal_text
+from outlast._internal.results.report.statistics import Comparison, Quantile, wilson
 
 _COLUMNS = (
     *("settings", "runs", "failed", "failure rate (95% CI)"),

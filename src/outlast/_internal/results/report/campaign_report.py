@@ -11,13 +11,20 @@ from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from typing import Final
 
-from outlast.checkers.base import Verdict
-from outlast.history.campaigns import DRILL, CampaignRun, CampaignStore
-from outlast.history.documents import JSON, Documented, document_of
-from outlast.history.fast_forward import SKIPPED_DETECTION
-from outlast.report.postgresql_version import version_lines
-from outlast.report.statistics import Comparison, Quantile, compare_rates, compare_values, quantiles, wilson
-from outlast.report.suite_report import SKIPPED
+from outlast._internal.base.documents import JSON, Documented, document_of
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.campaigns import DRILL, CampaignRun, CampaignStore
+from outlast._internal.results.history.fast_forward import SKIPPED_DETECTION
+from outlast._internal.results.report.postgresql_version import version_lines
+from outlast._internal.results.report.statistics import (
+    Comparison,
+    Quantile,
+    compare_rates,
+    compare_values,
+    quantiles,
+    wilson,
+)
+from outlast._internal.results.report.suite_report import SKIPPED
 
 ECDF_STEPS: Final = 100
 SHARES: Final = {"p50": 0.5, "p90": 0.9, "p99": 0.99}

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.history.cluster_logs import ClusterLogs, RunLogEntry
-from outlast.history.wording import plural
+from outlast._internal.base.wording import plural
+from outlast._internal.results.history.cluster_logs import ClusterLogs, RunLogEntry
 
 SHOWN_MAX: Final = 8
 """The maximum number of events to show, and also the maximum number of log lines."""

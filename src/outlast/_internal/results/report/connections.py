@@ -10,9 +10,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from outlast.checkers.availability._connections import NEW_CONNECTIONS, usual_error
-from outlast.history.documents import Documented
-from outlast.history.history import History
+from outlast._internal.base.documents import Documented
+from outlast._internal.results.checkers.availability.connections import NEW_CONNECTIONS, usual_error
+from outlast._internal.results.history.history import History
 
 _LIBPQ_HINT: Final = re.compile(r" (Is the server running|This probably means).*")
 _LIBPQ_PREFIX: Final = re.compile(r"^connection to server .*? failed: ")

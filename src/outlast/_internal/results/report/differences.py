@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from itertools import groupby
 from typing import Final
 
-from outlast.history.differences import SettingDifference
-from outlast.history.wording import plural
+from outlast._internal.base.wording import plural
+from outlast._internal.results.history.differences import SettingDifference
 
 SHOWN_MAX: Final = 3
 """The maximum number of settings to show for each program."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.history.history import Ending
+from outlast._internal.results.history.history import Ending
 
 _ENDINGS: Final[dict[str, str]] = {
     Ending.RECOVERED: "ended by the cluster",

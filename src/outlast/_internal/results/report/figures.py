@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.history.documents import JSON
+from outlast._internal.base.documents import JSON
 
 Number = int | float
 

@@ -6,11 +6,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, Self
 
-from outlast.checkers._terms import Obstacle
-from outlast.checkers.base import Evidence, Finding, Verdict, omitted_cases
-from outlast.checkers.causes.cause import Cause
-from outlast.checkers.transactions.glossary import meaning
-from outlast.history.documents import JSON, Documented, document_of, value_of
+from outlast._internal.base.documents import JSON, Documented, document_of, value_of
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict, omitted_cases
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.checkers.terms import Obstacle
+from outlast._internal.results.checkers.transactions.glossary import meaning
 
 NOT_JUDGED: Final = "not checked"
 

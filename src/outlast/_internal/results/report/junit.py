@@ -14,12 +14,12 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime
 from xml.etree import ElementTree as xml
 
-from outlast.checkers.base import Verdict
-from outlast.former_name import program_name
-from outlast.report._lab_differences import junit_properties
-from outlast.report.findings import CheckResult
-from outlast.report.run_report import Number, RunReport
-from outlast.report.suite_report import CodeCheckReport, MemberReport, SkippedReport
+from outlast._internal.base.former_name import program_name
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.lab_differences import junit_properties
+from outlast._internal.results.report.run_report import Number, RunReport
+from outlast._internal.results.report.suite_report import CodeCheckReport, MemberReport, SkippedReport
 
 EVIDENCE_MAX = 20
 _PROPERTIES = (

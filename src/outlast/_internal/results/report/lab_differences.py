@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
-from outlast.history._lab_differences import FAILING_ARCHIVER, LabDifference, described
-from outlast.report.lines import Lines
+from outlast._internal.base.lab_differences import FAILING_ARCHIVER, LabDifference, described
+from outlast._internal.results.report.lines import Lines
 
 if TYPE_CHECKING:
-    from outlast.history.differences import SettingDifference
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
+    from outlast._internal.results.history.differences import SettingDifference
 
 _BRIEF_MAX: Final = 10
 

@@ -11,8 +11,8 @@ from rich.console import Console
 from rich.segment import Segment, Segments
 from rich.style import Style
 
-from outlast.report._advice import advice_parts
-from outlast.report.literal import literal
+from outlast._internal.results.report.advice import advice_parts
+from outlast._internal.results.report.literal import literal
 
 WIDTH_MAX: Final = 100
 VERDICT_STYLES: Final = {

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.history.documents import JSON, Documented
+from outlast._internal.base.documents import JSON, Documented
 
 LOAD_END: Final = "load_end"
 """The key under which a ``LoadEnd`` is stored in a run's notes and in its report."""

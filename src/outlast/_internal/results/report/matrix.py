@@ -7,11 +7,11 @@ from collections import Counter
 from rich.console import Console
 from rich.table import Table
 
-from outlast.history.wording import plural
-from outlast.report.lines import Lines
-from outlast.report.literal import literal_text
-from outlast.report.matrix_report import CellReport, MatrixReport
-from outlast.report.run_report import Number
+from outlast._internal.base.wording import plural
+from outlast._internal.results.report.lines import Lines
+from outlast._internal.results.report.literal import literal_text
+from outlast._internal.results.report.matrix_report import CellReport, MatrixReport
+from outlast._internal.results.report.run_report import Number
 
 _COUNTED = {"fail": "failed", "invalid": "invalid", "unknown": "unknown", "skipped": "skipped"}
 _COLUMNS = (

@@ -9,11 +9,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from outlast.history.documents import JSON, Documented, document_of, value_of
-from outlast.history.fast_forward import FAST_FORWARD, SKIPPED_DETECTION
-from outlast.report.postgresql_version import version_lines
-from outlast.report.run_report import ModelOutage, Number
-from outlast.report.statistics import median_interval
+from outlast._internal.base.documents import JSON, Documented, document_of, value_of
+from outlast._internal.results.history.fast_forward import FAST_FORWARD, SKIPPED_DETECTION
+from outlast._internal.results.report.postgresql_version import version_lines
+from outlast._internal.results.report.run_report import ModelOutage, Number
+from outlast._internal.results.report.statistics import median_interval
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,9 +10,9 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history.history import History, NodeObservation
-from outlast.history.op import F64
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.history import History, NodeObservation
+from outlast._internal.results.history.op import F64
 
 KNOWN_S: Final = 1.2
 """How long a sample of a node's WAL position or lag is considered current, in seconds."""

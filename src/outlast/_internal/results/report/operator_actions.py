@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history.documents import Documented
-from outlast.history.history import History
-from outlast.history.store import RunDocument
+from outlast._internal.base.documents import Documented
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.store import RunDocument
 
 
 @dataclass(frozen=True, slots=True)

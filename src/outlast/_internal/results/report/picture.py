@@ -12,12 +12,12 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.availability._moments import held_until_ns
-from outlast.checkers.durability.writes import missing_writes, seconds_in
-from outlast.history.access import BOOKKEEPING_FUNCTIONS, reads, with_function
-from outlast.history.history import History
-from outlast.history.op import I64, NEVER, Outcome
-from outlast.report.nodes import node_names, stretches
+from outlast._internal.results.checkers.availability.moments import held_until_ns
+from outlast._internal.results.checkers.durability.writes import missing_writes, seconds_in
+from outlast._internal.results.history.access import BOOKKEEPING_FUNCTIONS, reads, with_function
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64, NEVER, Outcome
+from outlast._internal.results.report.nodes import node_names, stretches
 
 WIDTH: Final = 64
 SIGNS: Final = {"primary": "P", "standby": "s"}

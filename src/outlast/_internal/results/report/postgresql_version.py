@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.history.documents import JSON
+from outlast._internal.base.documents import JSON
 
 RAN: Final = "PostgreSQL"
 UPGRADED_FROM: Final = "PostgreSQL before the upgrade"

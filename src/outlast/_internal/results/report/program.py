@@ -9,15 +9,15 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers._programs.downtime import RECOVERED_AFTER, RECOVERY
-from outlast.checkers._programs.losses import CommitCounts, listed
-from outlast.history._http import RequestCounts, requests_to
-from outlast.history._programs import OUTPUT_FILE, ProgramRecord, commit_function
-from outlast.history._steady_state import PartKind
-from outlast.history.documents import Documented
-from outlast.history.history import History
-from outlast.history.wording import joined, plural
-from outlast.report.findings import CheckResult
+from outlast._internal.base.documents import Documented
+from outlast._internal.base.wording import joined, plural
+from outlast._internal.results.checkers.programs.downtime import RECOVERED_AFTER, RECOVERY
+from outlast._internal.results.checkers.programs.losses import CommitCounts, listed
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.http import RequestCounts, requests_to
+from outlast._internal.results.history.programs import OUTPUT_FILE, ProgramRecord, commit_function
+from outlast._internal.results.history.steady_state import PartKind
+from outlast._internal.results.report.findings import CheckResult
 
 UNCHECKED_LOCK: Final = (
     "whether a process went on without its advisory lock; stored_ids or invariants can show that"

@@ -8,10 +8,10 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history.documents import Documented
-from outlast.history.history import History
-from outlast.history.op import NEVER, Outcome
+from outlast._internal.base.documents import Documented
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import NEVER, Outcome
 
 REASONS_MAX: Final = 12
 """The number of reasons that are listed separately. Rarer reasons are combined into one entry for each outcome."""

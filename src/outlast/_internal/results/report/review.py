@@ -9,9 +9,9 @@ from typing import Final
 
 from rich.console import Console
 
-from outlast.history._review import FileReviews, ReviewItem
-from outlast.history.wording import joined, plural, sentence
-from outlast.report.lines import Lines
+from outlast._internal.base.wording import joined, plural, sentence
+from outlast._internal.results.history.review import FileReviews, ReviewItem
+from outlast._internal.results.report.lines import Lines
 
 _HEADING: Final = "Found by the review, without a lab"
 _FILES_SHOWN: Final = 6

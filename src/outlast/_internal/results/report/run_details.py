@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.checkers._lab_differences import DIFFERENCES_CHECK
-from outlast.checkers.base import Verdict
-from outlast.checkers.definition import LimitKind, definition_of
-from outlast.history.store import configuration_folder
-from outlast.history.wording import plural, rounded_seconds
-from outlast.report._figures import AVAILABILITY_OF
-from outlast.report._program import unobserved_failures
-from outlast.report.cluster_logs import log_lines
-from outlast.report.differences import difference_lines
-from outlast.report.findings import CheckResult
-from outlast.report.lines import VERDICT_STYLES, Lines
-from outlast.report.refusals import Refusal
-from outlast.report.run_report import FaultReport, RunReport, lateness_words
+from outlast._internal.base.wording import plural, rounded_seconds
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.checkers.definition import LimitKind, definition_of
+from outlast._internal.results.checkers.lab_differences import DIFFERENCES_CHECK
+from outlast._internal.results.history.store import configuration_folder
+from outlast._internal.results.report.cluster_logs import log_lines
+from outlast._internal.results.report.differences import difference_lines
+from outlast._internal.results.report.figures import AVAILABILITY_OF
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.lines import VERDICT_STYLES, Lines
+from outlast._internal.results.report.program import unobserved_failures
+from outlast._internal.results.report.refusals import Refusal
+from outlast._internal.results.report.run_report import FaultReport, RunReport, lateness_words
 
 EVIDENCE_MAX: Final = 5
 REFUSALS_MAX: Final = 5

@@ -13,40 +13,40 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers._own_failure import SUPERVISION
-from outlast.checkers.availability._connections import NEW_CONNECTIONS, longest_connect_gap
-from outlast.checkers.availability._moments import held_until_ns
-from outlast.checkers.base import Verdict
-from outlast.checkers.fast_forward import flattered_limit
-from outlast.checkers.overload import figures as lateness_figures
-from outlast.checkers.overload import unsent_share
-from outlast.config.traits import traits_of
-from outlast.history._lab_differences import LabDifference, differences_in
-from outlast.history.access import counted_once, with_function, writes
-from outlast.history.cluster_logs import ClusterLogs, stored_logs
-from outlast.history.differences import SettingDifference, stored_differences
-from outlast.history.documents import JSON, Documented, document_of
-from outlast.history.fast_forward import is_fast_forwarded
-from outlast.history.history import FaultRecord, History
-from outlast.history.op import Outcome
-from outlast.history.store import RunDocument
-from outlast.history.wording import rounded_seconds
-from outlast.report._connections import ConnectionCounts
-from outlast.report._figures import Number as Number
-from outlast.report._figures import as_number
-from outlast.report._lab_differences import run_entries
-from outlast.report._program import ProgramReport
-from outlast.report._versions import program_versions, unobserved_in
-from outlast.report.fault_report import ending_note, span
-from outlast.report.findings import CheckResult
-from outlast.report.load_end import LoadEnd
-from outlast.report.operator_actions import OperatorReport
-from outlast.report.picture import picture
-from outlast.report.postgresql_version import RAN, PostgresqlVersion
-from outlast.report.refusals import Refusal, refusals
-from outlast.report.transitions import transitions
-from outlast.report.two_primaries import TwoPrimaries, two_primaries
-from outlast.units import NS_PER_S
+from outlast._internal.base.config.traits import traits_of
+from outlast._internal.base.documents import JSON, Documented, document_of
+from outlast._internal.base.lab_differences import LabDifference, differences_in
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import rounded_seconds
+from outlast._internal.results.checkers.availability.connections import NEW_CONNECTIONS, longest_connect_gap
+from outlast._internal.results.checkers.availability.moments import held_until_ns
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.checkers.fast_forward import flattered_limit
+from outlast._internal.results.checkers.overload import figures as lateness_figures
+from outlast._internal.results.checkers.overload import unsent_share
+from outlast._internal.results.checkers.own_failure import SUPERVISION
+from outlast._internal.results.history.access import counted_once, with_function, writes
+from outlast._internal.results.history.cluster_logs import ClusterLogs, stored_logs
+from outlast._internal.results.history.differences import SettingDifference, stored_differences
+from outlast._internal.results.history.fast_forward import is_fast_forwarded
+from outlast._internal.results.history.history import FaultRecord, History
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.store import RunDocument
+from outlast._internal.results.report.connections import ConnectionCounts
+from outlast._internal.results.report.fault_report import ending_note, span
+from outlast._internal.results.report.figures import Number as Number
+from outlast._internal.results.report.figures import as_number
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.lab_differences import run_entries
+from outlast._internal.results.report.load_end import LoadEnd
+from outlast._internal.results.report.operator_actions import OperatorReport
+from outlast._internal.results.report.picture import picture
+from outlast._internal.results.report.postgresql_version import RAN, PostgresqlVersion
+from outlast._internal.results.report.program import ProgramReport
+from outlast._internal.results.report.refusals import Refusal, refusals
+from outlast._internal.results.report.transitions import transitions
+from outlast._internal.results.report.two_primaries import TwoPrimaries, two_primaries
+from outlast._internal.results.report.versions import program_versions, unobserved_in
 
 _SLOW_HEALING_S: Final = 0.5
 
@@ -173,7 +173,7 @@ class RunReport:
         lateness: The figures on overload and on Outlast's own delays, or None if they were not recorded.
         expectation: The result that a suite expected of this run, or None.
         picture: The lines of the plain-text chart for a terminal.
-        transitions: The observed changes of role and state. See report/transitions.py.
+        transitions: The observed changes of role and state. See results/report/transitions.py.
         differences: The settings that differ from the programs' defaults, or None if they were not recorded.
     """
 

@@ -8,8 +8,8 @@ from typing import Any
 from urllib.parse import quote
 
 from outlast import __version__
-from outlast.history._review import FileReviews, ReviewItem
-from outlast.history.wording import sentence
+from outlast._internal.base.wording import sentence
+from outlast._internal.results.history.review import FileReviews, ReviewItem
 
 
 def sarif_of(review: FileReviews, titles: Mapping[str, str]) -> dict[str, Any]:

@@ -8,8 +8,8 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from outlast.checkers.causes.cause import Cause
-from outlast.history.wording import joined
+from outlast._internal.base.wording import joined
+from outlast._internal.results.checkers.causes.cause import Cause
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from outlast.checkers.base import Verdict
-from outlast.history._lab_differences import LabDifference
-from outlast.history.documents import JSON, document_of
-from outlast.report.findings import CheckResult
-from outlast.report.postgresql_version import PostgresqlVersion, version_lines
-from outlast.report.run_report import Expectation, Number, RunReport
+from outlast._internal.base.documents import JSON, document_of
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.postgresql_version import PostgresqlVersion, version_lines
+from outlast._internal.results.report.run_report import Expectation, Number, RunReport
 
 SKIPPED = "skipped"
 

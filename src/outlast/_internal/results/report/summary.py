@@ -9,20 +9,20 @@ from dataclasses import dataclass, replace
 from pathlib import PurePath
 from typing import Final
 
-from outlast.checkers._terms import CONCURRENT, losses_by_path, split_brain_clause
-from outlast.checkers.availability._connections import NEW_CONNECTIONS
-from outlast.checkers.availability._healing import HEALED_MEANWHILE, LATER_STEP
-from outlast.checkers.base import Verdict, worst
-from outlast.checkers.causes._evidence import StandbyReason
-from outlast.checkers.causes.cause import QuotedLine
-from outlast.history._programs import HEADLINE
-from outlast.history.documents import JSON
-from outlast.history.wording import joined, plural, rounded_seconds, seconds_beside
-from outlast.report._figures import UNTIL_PROMOTED, as_number
-from outlast.report._suggestions import Suggestion as Suggestion
-from outlast.report._suggestions import suggestions_for
-from outlast.report.findings import CheckResult
-from outlast.report.run_report import RunReport
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.wording import joined, plural, rounded_seconds, seconds_beside
+from outlast._internal.results.checkers.availability.connections import NEW_CONNECTIONS
+from outlast._internal.results.checkers.availability.healing import HEALED_MEANWHILE, LATER_STEP
+from outlast._internal.results.checkers.base import Verdict, worst
+from outlast._internal.results.checkers.causes.cause import QuotedLine
+from outlast._internal.results.checkers.causes.evidence import StandbyReason
+from outlast._internal.results.checkers.terms import CONCURRENT, losses_by_path, split_brain_clause
+from outlast._internal.results.history.programs import HEADLINE
+from outlast._internal.results.report.figures import UNTIL_PROMOTED, as_number
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.run_report import RunReport
+from outlast._internal.results.report.suggestions import Suggestion as Suggestion
+from outlast._internal.results.report.suggestions import suggestions_for
 
 NOT_MEASURED: Final = "not measured"
 _CONNECTIONS_LABEL: Final = "New connections"

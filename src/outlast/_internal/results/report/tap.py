@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from outlast.checkers.base import Verdict
-from outlast.report.run_report import RunReport
-from outlast.report.suite_report import CodeCheckReport
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.report.run_report import RunReport
+from outlast._internal.results.report.suite_report import CodeCheckReport
 
 
 def tap(runs: Sequence[RunReport | CodeCheckReport]) -> str:

@@ -12,18 +12,24 @@ from typing import Final
 
 from rich.console import Console
 
-from outlast.checkers._lab_differences import DIFFERENCES_CHECK
-from outlast.checkers.base import Verdict
-from outlast.history._features import ALREADY_BROKEN, STILL_WORKS
-from outlast.history.wording import plural
-from outlast.report._lab_differences import add_differences
-from outlast.report._suggestions import Suggestion, suggestions_for
-from outlast.report._versions import unobserved_line, versions_line
-from outlast.report.lines import VERDICT_STYLES, Lines, Span
-from outlast.report.run_details import add_check, add_details, fault_line, limit_text, operator_lines
-from outlast.report.run_report import RunReport
-from outlast.report.suite_report import SKIPPED, MemberReport, SkippedReport, SuiteReport
-from outlast.report.summary import RunSummary, summarize
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.checkers.lab_differences import DIFFERENCES_CHECK
+from outlast._internal.results.history.features import ALREADY_BROKEN, STILL_WORKS
+from outlast._internal.results.report.lab_differences import add_differences
+from outlast._internal.results.report.lines import VERDICT_STYLES, Lines, Span
+from outlast._internal.results.report.run_details import (
+    add_check,
+    add_details,
+    fault_line,
+    limit_text,
+    operator_lines,
+)
+from outlast._internal.results.report.run_report import RunReport
+from outlast._internal.results.report.suggestions import Suggestion, suggestions_for
+from outlast._internal.results.report.suite_report import SKIPPED, MemberReport, SkippedReport, SuiteReport
+from outlast._internal.results.report.summary import RunSummary, summarize
+from outlast._internal.results.report.versions import unobserved_line, versions_line
 
 FAULTS_MAX: Final = 3
 ACTIONS_MAX: Final = 2

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history.documents import JSON
-from outlast.history.history import History
+from outlast._internal.base.documents import JSON
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.history import History
 
 TRANSITIONS_MAX: Final = 500
 

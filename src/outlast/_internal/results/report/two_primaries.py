@@ -18,12 +18,12 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history.access import writes
-from outlast.history.documents import JSON, document_of
-from outlast.history.history import History, NodeObservation
-from outlast.history.op import Outcome
-from outlast.units import NS_PER_S
+from outlast._internal.base.documents import JSON, document_of
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.access import writes
+from outlast._internal.results.history.history import History, NodeObservation
+from outlast._internal.results.history.op import Outcome
 
 SAMPLE_GAP_MAX_NS: Final = 5 * NS_PER_S
 """The longest gap between two samples across which a server is assumed to have kept its role."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from outlast.former_name import FORMER_NAME
-from outlast.report.postgresql_version import RAN
+from outlast._internal.base.former_name import FORMER_NAME
+from outlast._internal.results.report.postgresql_version import RAN
 
 
 def program_versions(stored: Mapping[str, str]) -> dict[str, str]:

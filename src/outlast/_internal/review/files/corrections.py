@@ -8,18 +8,18 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from outlast.config.snapshot import FileSnapshot
-from outlast.errors import ConfigError
-from outlast.history._review import ReviewItem
-from outlast.plugins._deployment.discovery.files import FoundFile
-from outlast.plugins._deployment.formats.encodings import Resave
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins._deployment.formats.settings import Edit
-from outlast.plugins._deployment.hosts import HostFile, Stack
-from outlast.plugins._stack.clusters import UserCluster, UserClusters, find_clusters
-from outlast.plugins._stack.directory import read_file
-from outlast.plugins._stack.review.findings import findings_in, subjects_of
-from outlast.plugins.postgres.editing.diff import with_text
+from outlast._internal.base.config.snapshot import FileSnapshot
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.files import FoundFile
+from outlast._internal.deployment.formats.encodings import Resave
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.formats.settings import Edit
+from outlast._internal.deployment.hosts import HostFile, Stack
+from outlast._internal.deployment.stack.clusters import UserCluster, UserClusters, find_clusters
+from outlast._internal.deployment.stack.directory import read_file
+from outlast._internal.postgres.editing.diff import with_text
+from outlast._internal.results.history.review import ReviewItem
+from outlast._internal.review.files.findings import findings_in, subjects_of
 
 _EDITS_MAX: Final = 50
 """The most rounds of corrections for one cluster. Each round makes at most one edit to each file."""

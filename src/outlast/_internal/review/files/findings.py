@@ -8,27 +8,37 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.history._review import FileReviews, ReviewedCluster, ReviewItem
-from outlast.plugins._deployment._rules.reading import NO_MANAGER, UNREADABLE_FILE, check_rendered, check_used
-from outlast.plugins._deployment._rules.shared import SYNTAX
-from outlast.plugins._deployment.discovery.file_names import is_other_material
-from outlast.plugins._deployment.discovery.files import FoundFile
-from outlast.plugins._deployment.formats.settings import Edit, FileSetting
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.operators.finding import OperatorManifests
-from outlast.plugins._deployment.review.engine import check_deployment, item_of
-from outlast.plugins._deployment.review.ignoring import ignore_comments
-from outlast.plugins._deployment.review.rule import Problem
-from outlast.plugins._stack.clusters import UserCluster, UserClusters, check_live_settings, find_clusters
-from outlast.plugins._stack.facts import delays
-from outlast.plugins._stack.next_steps import unreviewable_beside
-from outlast.plugins._stack.patches import patched
-from outlast.plugins._stack.review.neighbours import neighbours_of
-from outlast.plugins._stack.review.observed import review_facts
-from outlast.plugins._stack.review.reading import read_deployment, read_stray
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.file_names import is_other_material
+from outlast._internal.deployment.discovery.files import FoundFile
+from outlast._internal.deployment.formats.settings import Edit, FileSetting
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.deployment.operators.finding import OperatorManifests
+from outlast._internal.deployment.stack.clusters import (
+    UserCluster,
+    UserClusters,
+    check_live_settings,
+    find_clusters,
+)
+from outlast._internal.deployment.stack.facts import delays
+from outlast._internal.deployment.stack.patches import patched
+from outlast._internal.results.history.review import FileReviews, ReviewedCluster, ReviewItem
+from outlast._internal.review.engine import check_deployment, item_of
+from outlast._internal.review.files.neighbours import neighbours_of
+from outlast._internal.review.files.observed import review_facts
+from outlast._internal.review.files.reading import read_deployment, read_stray
+from outlast._internal.review.ignoring import ignore_comments
+from outlast._internal.review.next_steps import unreviewable_beside
+from outlast._internal.review.rule import Problem
+from outlast._internal.review.rules.deployment.reading import (
+    NO_MANAGER,
+    UNREADABLE_FILE,
+    check_rendered,
+    check_used,
+)
+from outlast._internal.review.rules.deployment.shared import SYNTAX
 
 _SEVERITIES: Final = ("error", "warning", "note")
 _UNMATCHED: Final = "not matched to any cluster that the review found"

@@ -6,13 +6,13 @@ from collections.abc import Collection, Mapping, Sequence
 
 from pydantic import JsonValue
 
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.history._review import ReviewItem
-from outlast.plugins._deployment.formats.settings import ResourceEdit
-from outlast.plugins._deployment.operators.finding import manifests_in
-from outlast.plugins._stack.review.findings import findings_in_manifest, review_order
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.settings import ResourceEdit
+from outlast._internal.deployment.operators.finding import manifests_in
+from outlast._internal.results.history.review import ReviewItem
+from outlast._internal.review.files.findings import findings_in_manifest, review_order
 
 
 def review_manifest(

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import product
 
-from outlast.plugins._deployment.discovery.files import FoundFile
-from outlast.plugins._deployment.discovery.grouping import is_certain_group
-from outlast.plugins._deployment.model.haproxy_cluster import NodeEndpoint
-from outlast.plugins._deployment.model.neighbours import NeighbourCluster
-from outlast.plugins._stack.clusters import UserCluster
+from outlast._internal.deployment.discovery.files import FoundFile
+from outlast._internal.deployment.discovery.grouping import is_certain_group
+from outlast._internal.deployment.model.haproxy_cluster import NodeEndpoint
+from outlast._internal.deployment.model.neighbours import NeighbourCluster
+from outlast._internal.deployment.stack.clusters import UserCluster
 
 
 def neighbours_of(cluster: UserCluster, clusters: Sequence[UserCluster]) -> list[NeighbourCluster]:

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from outlast.history._review import ReviewItem
-from outlast.plugins._deployment.facts.model import FACTS_FILE, unobserved_line
-from outlast.plugins._deployment.hosts import Stack
+from outlast._internal.deployment.facts.model import FACTS_FILE, unobserved_line
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.results.history.review import ReviewItem
 
 if TYPE_CHECKING:
-    from outlast.plugins._deployment.facts.problem import FactProblem
+    from outlast._internal.deployment.facts.problem import FactProblem
 
 COLLECT_AGAIN: Final = " Then collect again."
 
@@ -21,7 +21,7 @@ def observed_problems(stack: Stack) -> list[FactProblem]:
     if stack.observed is None:
         return []
     # Imported here, because it loads the whole review.
-    from outlast.plugins._deployment.facts.checks import problems_of
+    from outlast._internal.deployment.facts.checks import problems_of
 
     return problems_of(stack.observed.hosts)
 

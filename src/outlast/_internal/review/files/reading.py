@@ -5,18 +5,18 @@ from __future__ import annotations
 import os
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.discovery.files import FoundFile
-from outlast.plugins._deployment.discovery.kinds import PATRONI_FRAGMENT
-from outlast.plugins._deployment.discovery.loose_cluster import LooseCluster
-from outlast.plugins._deployment.formats.host_names import addresses_by_name
-from outlast.plugins._deployment.formats.units import Unit
-from outlast.plugins._deployment.hosts import HostFile, Stack, StackHost
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.etcd import members_in
-from outlast.plugins._deployment.services import HostService, running, supply_units
-from outlast.plugins._stack.clusters import UserCluster
-from outlast.plugins._stack.loose.files import LooseFile, gather
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.files import FoundFile
+from outlast._internal.deployment.discovery.kinds import PATRONI_FRAGMENT
+from outlast._internal.deployment.discovery.loose_cluster import LooseCluster
+from outlast._internal.deployment.formats.host_names import addresses_by_name
+from outlast._internal.deployment.formats.units import Unit
+from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
+from outlast._internal.deployment.loose.files import LooseFile, gather
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.etcd import members_in
+from outlast._internal.deployment.services import HostService, running, supply_units
+from outlast._internal.deployment.stack.clusters import UserCluster
 
 _PROGRAMS: Final = {"repmgr": "repmgrd", "postgresql": "postgres"}
 """The program that reads each file format, for the formats that are not named after their program."""

@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from outlast.plugins._deployment.discovery.unreviewable.ansible import find_ansible
-from outlast.plugins._deployment.discovery.unreviewable.compose import find_compose
-from outlast.plugins._deployment.discovery.unreviewable.kubernetes import find_kubernetes
-from outlast.plugins._deployment.discovery.unreviewable.provisioning import find_provisioning, last_resort
-from outlast.plugins._deployment.discovery.unreviewable.repository import RepositoryFiles, read_repository
-from outlast.plugins._deployment.discovery.unreviewable.result import Unreviewable as Unreviewable
+from outlast._internal.deployment.discovery.unreviewable import Unreviewable as Unreviewable
+from outlast._internal.review.unreviewable.ansible import find_ansible
+from outlast._internal.review.unreviewable.compose import find_compose
+from outlast._internal.review.unreviewable.kubernetes import find_kubernetes
+from outlast._internal.review.unreviewable.provisioning import find_provisioning, last_resort
+from outlast._internal.review.unreviewable.repository import RepositoryFiles, read_repository
 
 
 def describe(paths: Sequence[Path]) -> list[Unreviewable]:

@@ -6,21 +6,21 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.discovery.unreviewable.repository import (
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.unreviewable import NextStep, Unreviewable
+from outlast._internal.deployment.formats.ansible import Inventory
+from outlast._internal.review.unreviewable.repository import (
     RepositoryFile,
     RepositoryFiles,
     manager_of,
 )
-from outlast.plugins._deployment.discovery.unreviewable.result import NextStep, Unreviewable
-from outlast.plugins._deployment.discovery.unreviewable.steps import (
+from outlast._internal.review.unreviewable.steps import (
     TRIALS_MAX,
     collect_step,
     translation_step,
     vagrant_step,
 )
-from outlast.plugins._deployment.formats.ansible import Inventory
 
 _HOSTS_MAX: Final = 32
 _KNOWN_ROLES: Final = {

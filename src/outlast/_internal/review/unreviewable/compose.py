@@ -7,16 +7,16 @@ import shlex
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from outlast.config.importers.base import Source, merged
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.discovery.unreviewable.repository import (
+from outlast._internal.base.config.importers.base import Source, merged
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.unreviewable import NextStep, Unreviewable
+from outlast._internal.review.unreviewable.repository import (
     PATRONI,
     RepositoryFile,
     RepositoryFiles,
     manager_of,
 )
-from outlast.plugins._deployment.discovery.unreviewable.result import NextStep, Unreviewable
-from outlast.plugins._deployment.discovery.unreviewable.steps import (
+from outlast._internal.review.unreviewable.steps import (
     REVIEW_INPUT,
     TRIALS_MAX,
     argument,

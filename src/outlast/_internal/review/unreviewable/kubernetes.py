@@ -7,14 +7,17 @@ import shlex
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from outlast.plugins._deployment.discovery.unreviewable.repository import (
+from outlast._internal.deployment.discovery.unreviewable import NextStep, Unreviewable
+from outlast._internal.deployment.operators.cloudnative import CloudNativeCluster
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.deployment.operators.kinds import cluster_type_in, may_be_template
+from outlast._internal.review.unreviewable.repository import (
     PATRONI,
     RepositoryFile,
     RepositoryFiles,
     manager_of,
 )
-from outlast.plugins._deployment.discovery.unreviewable.result import NextStep, Unreviewable
-from outlast.plugins._deployment.discovery.unreviewable.steps import (
+from outlast._internal.review.unreviewable.steps import (
     REVIEW_INPUT,
     TRIALS_MAX,
     argument,
@@ -22,9 +25,6 @@ from outlast.plugins._deployment.discovery.unreviewable.steps import (
     print_command,
     translation_step,
 )
-from outlast.plugins._deployment.operators.cloudnative import CloudNativeCluster
-from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.operators.kinds import cluster_type_in, may_be_template
 
 _CLOUDNATIVE_CHART: Final = r"""^[ \t-]+chart:[ \t]*["']?cluster["']?[ \t]*$"""
 _WORKLOAD: Final = re.compile(r"""^kind:[ \t]*["']?(StatefulSet|Deployment|Pod)\b""", re.MULTILINE)

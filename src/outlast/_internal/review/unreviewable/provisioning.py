@@ -10,15 +10,16 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Final
 
-from outlast.config.formats.templates import placeholder_in
-from outlast.plugins._deployment.discovery.unreviewable.kubernetes import live_step
-from outlast.plugins._deployment.discovery.unreviewable.repository import (
+from outlast._internal.base.config.formats.templates import placeholder_in
+from outlast._internal.deployment.discovery.unreviewable import NextStep, Unreviewable
+from outlast._internal.deployment.operators.kinds import CLUSTER_TYPES
+from outlast._internal.review.unreviewable.kubernetes import live_step
+from outlast._internal.review.unreviewable.repository import (
     RepositoryFile,
     RepositoryFiles,
     manager_of,
 )
-from outlast.plugins._deployment.discovery.unreviewable.result import NextStep, Unreviewable
-from outlast.plugins._deployment.discovery.unreviewable.steps import (
+from outlast._internal.review.unreviewable.steps import (
     REVIEW_INPUT,
     argument,
     attach_step,
@@ -27,7 +28,6 @@ from outlast.plugins._deployment.discovery.unreviewable.steps import (
     translation_step,
     vagrant_step,
 )
-from outlast.plugins._deployment.operators.kinds import CLUSTER_TYPES
 
 _TOOLS: Final = {
     "puppet": ("a Puppet module", "after Puppet has applied it"),

@@ -14,7 +14,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Final
 
-from outlast.config.formats.templates import placeholder_in
+from outlast._internal.base.config.formats.templates import placeholder_in
 
 PATRONI: Final = "Patroni"
 REPMGR: Final = "repmgr"

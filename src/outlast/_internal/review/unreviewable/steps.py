@@ -13,8 +13,8 @@ from itertools import count
 from pathlib import Path
 from typing import Final
 
-from outlast.plugins._deployment.discovery.unreviewable.repository import PATRONI, PGPOOL, REPMGR
-from outlast.plugins._deployment.discovery.unreviewable.result import NextStep
+from outlast._internal.deployment.discovery.unreviewable import NextStep
+from outlast._internal.review.unreviewable.repository import PATRONI, PGPOOL, REPMGR
 
 REVIEW_INPUT: Final = "outlast assess - --review-only"
 TRIALS_MAX: Final = 5
@@ -70,7 +70,7 @@ def as_deployed_step(kind: str, file: Path | None) -> NextStep | None:
 def translation_step(*files: Path) -> NextStep | None:
     """Suggest a command that imports ``files`` and tests the result in a lab. Return None if the import fails."""
     # Imported here, because the importers are slow to load.
-    from outlast.plugins._deployment.discovery.unreviewable.translation import can_translate
+    from outlast._internal.review.unreviewable.translation import can_translate
 
     if not can_translate([str(file) for file in files]):
         return None

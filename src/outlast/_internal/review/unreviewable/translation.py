@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from outlast.clusters.spec_refusal import spec_refusal
-from outlast.config._imported import require_own_manager
-from outlast.errors import OutlastError
-from outlast.plugins.postgres.importers.cluster_file import require_known_manager
-from outlast.plugins.postgres.importers.importing import import_files
+from outlast._internal.base.config.imported import require_own_manager
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.lab.clusters.spec_refusal import spec_refusal
+from outlast._internal.translate.cluster_file import require_known_manager
+from outlast._internal.translate.importing import import_files
 
 
 class _WellEquippedMachine:

@@ -1,6 +1,6 @@
 """etcd, both as Patroni's consensus store and as a system under test."""
 
-from outlast.registry import Plugin
+from outlast._internal.base.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"etcd": ".system:SYSTEM"},

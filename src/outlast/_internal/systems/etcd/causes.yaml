@@ -1,4 +1,4 @@
-# Rules that identify the cause of a failure from etcd's log. The format is in checkers/causes/rules.py.
+# Rules that identify the cause of a failure from etcd's log. The format is in results/checkers/causes/rules.py.
 rules:
   - id: disk-full
     explains: [outage, no-failover, node-behind]

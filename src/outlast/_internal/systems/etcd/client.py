@@ -14,12 +14,12 @@ from typing import Any, Final
 
 import numpy as np
 
-from outlast.history.op import Outcome
-from outlast.plugins.generic.workloads.log import contents_of
-from outlast.systems.http import HttpConnection
-from outlast.workloads.base import Invocation
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import ClientFactory, Contents, Reply, addresses_of
+from outlast._internal.drill.workloads.base import Invocation
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.protocol_client import ClientFactory, Contents, Reply, addresses_of
+from outlast._internal.lab.interfaces.http import HttpConnection
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.systems.generic.workloads.log import contents_of
 
 PAGE: Final = 5_000
 _NOT_DONE: Final = ("too many requests", "request is too large")

@@ -6,16 +6,16 @@ import base64
 import contextlib
 from typing import ClassVar, Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.errors import ClusterError
-from outlast.history.history import NodeContent
-from outlast.hosts.base import Lab
-from outlast.plugins.etcd import member
-from outlast.systems import http
-from outlast.systems.base import OutageModel, RouteView
-from outlast.systems.consensus import ConsensusCluster
-from outlast.systems.credentials import Credentials
-from outlast.systems.members import LOOK_TIMEOUT_S, MemberLook
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces import http
+from outlast._internal.lab.interfaces.base import OutageModel, RouteView
+from outlast._internal.lab.interfaces.consensus import ConsensusCluster
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.members import LOOK_TIMEOUT_S, MemberLook
+from outlast._internal.results.history.history import NodeContent
+from outlast._internal.systems.etcd import member
 
 MARGIN_S: Final = 5.0
 RELINK_S: Final = 5.0

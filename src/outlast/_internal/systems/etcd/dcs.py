@@ -8,12 +8,12 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.errors import ClusterError, UnavailableError
-from outlast.history.history import NodeContent
-from outlast.plugins.etcd.cluster import EtcdCluster
-from outlast.plugins.etcd.section import ETCD
-from outlast.systems.base import Cluster
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.history.history import NodeContent
+from outlast._internal.systems.etcd.cluster import EtcdCluster
+from outlast._internal.systems.etcd.section import ETCD
 
 MEMBERS_MIN: Final = 3
 _ALL_KEYS: Final = {"key": "AA==", "range_end": "AA=="}

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.etcd import section
-from outlast.plugins.etcd.member import member_options
-from outlast.plugins.etcd.section import ELECTION, HEARTBEAT, OPTIONS, etcd_options
-from outlast.systems.defaults import DefaultsTable, RenderedSettings
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.interfaces.defaults import DefaultsTable, RenderedSettings
+from outlast._internal.systems.etcd import section
+from outlast._internal.systems.etcd.member import member_options
+from outlast._internal.systems.etcd.section import ELECTION, HEARTBEAT, OPTIONS, etcd_options
 
 ETCD: Final = DefaultsTable(
     "etcd",

@@ -6,10 +6,10 @@ import re
 import subprocess
 from typing import Final
 
-from outlast.clusters.diagnosis import CheckState, Diagnosis
-from outlast.errors import UnavailableError
-from outlast.extras import pip_install_command
-from outlast.plugins.etcd.member import etcd_program
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.extras import pip_install_command
+from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
+from outlast._internal.systems.etcd.member import etcd_program
 
 ETCD_KNOWN_BAD: Final = ("3.5.0", "3.5.1", "3.5.2")
 

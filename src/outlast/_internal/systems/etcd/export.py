@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.clusters.export_coverage import Coverage
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.etcd.section import ETCD, PROGRAM, chosen_etcd, etcd_options
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.clusters.export_coverage import Coverage
+from outlast._internal.systems.etcd.section import ETCD, PROGRAM, chosen_etcd, etcd_options
 
 ETCD_FILE: Final = "etcd.env"
 

@@ -7,10 +7,10 @@ import base64
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.plugins.monitoring.exporter.config import ExporterTarget
-from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S, SystemProbes
-from outlast.plugins.monitoring.exporter.state import MemberSample, StoreSample
-from outlast.systems import http
+from outlast._internal.lab.interfaces import http
+from outlast._internal.monitoring.exporter.config import ExporterTarget
+from outlast._internal.monitoring.exporter.probes import LOOK_TIMEOUT_S, SystemProbes
+from outlast._internal.monitoring.exporter.state import MemberSample, StoreSample
 
 _NOBODY: Final = MemberSample(is_up=False)
 

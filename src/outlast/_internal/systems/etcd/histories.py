@@ -6,9 +6,9 @@ import json
 import re
 from typing import Final
 
-from outlast.history.formats.definition import FormatDefinition
-from outlast.plugins.etcd.jepsen_log import read_porcupine_etcd
-from outlast.plugins.etcd.robustness import FILE, read_etcd_robustness
+from outlast._internal.results.history.formats.definition import FormatDefinition
+from outlast._internal.systems.etcd.jepsen_log import read_porcupine_etcd
+from outlast._internal.systems.etcd.robustness import FILE, read_etcd_robustness
 
 _LOG_LINE: Final = re.compile(r"INFO\s+jepsen\.\S+\s+-\s.*")
 _OBJECT: Final = re.compile(r'\{\s*"')

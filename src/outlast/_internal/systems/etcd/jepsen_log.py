@@ -16,10 +16,10 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.errors import HistoryError
-from outlast.history.formats.events import EventPairer
-from outlast.history.formats.porcupine import OUTCOMES, numbered_lines
-from outlast.history.op import Ops, Outcome
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.formats.porcupine import OUTCOMES, numbered_lines
+from outlast._internal.results.history.op import Ops, Outcome
 
 _ETCD_LINE: Final = re.compile(r"INFO\s+jepsen\.util\s+-\s+(?P<process>\S+)\s+:(?P<type>\S+)\s+(?P<rest>.*)")
 _ETCD_OP: Final = re.compile(

@@ -19,11 +19,16 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.errors import ClusterError, UnavailableError
-from outlast.hosts import certificates
-from outlast.hosts.base import Host, Lab, Program
-from outlast.plugins.etcd.section import (
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts import certificates
+from outlast._internal.lab.hosts.base import Host, Lab, Program
+from outlast._internal.lab.interfaces import programs
+from outlast._internal.lab.interfaces.builds import own_program, version_at
+from outlast._internal.lab.interfaces.configuration import spawn_recorded
+from outlast._internal.lab.interfaces.http import Answer, Secured, request
+from outlast._internal.systems.etcd.section import (
     ELECTION,
     ETCD,
     HEARTBEAT,
@@ -32,11 +37,6 @@ from outlast.plugins.etcd.section import (
     etcd_options,
     stated_timing_ms,
 )
-from outlast.systems import programs
-from outlast.systems._configuration import spawn_recorded
-from outlast.systems.builds import own_program, version_at
-from outlast.systems.http import Answer, Secured, request
-from outlast.timeout_scaling import scaled
 
 CLIENT_PORT: Final = 2379
 PEER_PORT: Final = 2380

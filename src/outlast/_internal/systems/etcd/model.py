@@ -12,10 +12,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, Final
 
-from outlast.checkers.linearizable.check import Linearizable
-from outlast.checkers.linearizable.models import Call, Model, Next
-from outlast.checkers.models import ModelDefinition
-from outlast.history.values import freeze
+from outlast._internal.results.checkers.linearizable.check import Linearizable
+from outlast._internal.results.checkers.linearizable.models import Call, Model, Next
+from outlast._internal.results.checkers.models import ModelDefinition
+from outlast._internal.results.history.values import freeze
 
 _Key = tuple[str, int, int, int]
 """The entry for a key: its value, modification revision, version (1 after creation) and lease id (0 for none)."""

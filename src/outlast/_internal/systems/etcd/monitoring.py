@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.cluster import NodeSpec
-from outlast.plugins.etcd.member import CLIENT_PORT
-from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
-from outlast.plugins.monitoring.prometheus import SLOW_SCRAPE_S, ScrapeJob
-from outlast.plugins.monitoring.system_monitoring import SystemMonitoring
+from outlast._internal.base.config.cluster import NodeSpec
+from outlast._internal.monitoring.exporter.config import ExporterConfig, ExporterTarget
+from outlast._internal.monitoring.prometheus import SLOW_SCRAPE_S, ScrapeJob
+from outlast._internal.monitoring.system_monitoring import SystemMonitoring
+from outlast._internal.systems.etcd.member import CLIENT_PORT
 
 _ETCD_METRICS: Final = (
     "etcd_server_.*|etcd_disk_.*_(sum|count)|etcd_mvcc_db_.*|etcd_network_peer_sent_failures_total"

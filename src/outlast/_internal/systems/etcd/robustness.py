@@ -16,11 +16,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.errors import HistoryError
-from outlast.history.formats.events import EventPairer
-from outlast.history.formats.files import open_text, unreadable
-from outlast.history.formats.json_values import json_values
-from outlast.history.op import NEVER, Ops, Outcome
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.formats.files import open_text, unreadable
+from outlast._internal.results.history.formats.json_values import json_values
+from outlast._internal.results.history.op import NEVER, Ops, Outcome
 
 FILE: Final = "operations.json"
 _IGNORED: Final = frozenset({"compact", "defragment"})

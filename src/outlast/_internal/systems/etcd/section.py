@@ -11,10 +11,10 @@ from typing import Annotated, Final, Literal, get_args
 
 from pydantic import PlainValidator
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.document import did_you_mean, kind_of
-from outlast.config.fields import problem
-from outlast.config.sections import ClusterSection
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.document import did_you_mean, kind_of
+from outlast._internal.base.config.fields import problem
+from outlast._internal.base.config.sections import ClusterSection
 
 EtcdChoice = Literal["any", "embedded", "machine"]
 EtcdSection = EtcdChoice | Mapping[str, str | int | bool]

@@ -9,13 +9,13 @@ import random
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.checkers.base import Finding
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import ClusterError
-from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
-from outlast.experiments.suites.toolkit import injected
-from outlast.systems.base import HasConsensus, HasKeys, Role
-from outlast.systems.wait import wait_for, wait_until_ready
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.experiments.suites.suite import Stage, SuiteCheck, expect
+from outlast._internal.experiments.suites.toolkit import injected
+from outlast._internal.lab.interfaces.base import HasConsensus, HasKeys, Role
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
+from outlast._internal.results.checkers.base import Finding
 
 ELECTION_S_MAX: Final = 30.0
 """The longest time that an election may take, in seconds. With its default timeouts, etcd takes about 1 to 2 s."""

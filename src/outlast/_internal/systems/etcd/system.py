@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.plugins.etcd import member
-from outlast.plugins.etcd.cluster import EtcdCluster
-from outlast.plugins.etcd.weaknesses import WEAKNESSES
-from outlast.systems.members import MemberSystem
-from outlast.systems.on_demand import on_demand
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.interfaces.members import MemberSystem
+from outlast._internal.lab.interfaces.on_demand import on_demand
+from outlast._internal.systems.etcd import member
+from outlast._internal.systems.etcd.cluster import EtcdCluster
+from outlast._internal.systems.etcd.weaknesses import WEAKNESSES
 
 
 class EtcdSystem(MemberSystem[EtcdCluster]):

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.plugins.etcd.member import etcd_of
-from outlast.plugins.etcd.section import ETCD, chosen_etcd
-from outlast.systems.programs import printed_by
-from outlast.systems.weaknesses import Expected, Weakness
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.interfaces.programs import printed_by
+from outlast._internal.lab.interfaces.weaknesses import Expected, Weakness
+from outlast._internal.systems.etcd.member import etcd_of
+from outlast._internal.systems.etcd.section import ETCD, chosen_etcd
 
 
 def _acknowledges_before_syncing(spec: ClusterSpec) -> bool:

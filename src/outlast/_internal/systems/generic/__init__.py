@@ -1,54 +1,54 @@
 """Registers the faults, workloads, checks, runtimes, scenarios and suites that are not tied to one system."""
 
-from outlast.registry import MachineProgram, Plugin
+from outlast._internal.base.registry import MachineProgram, Plugin
 
-_DURABILITY = "outlast.checkers.durability.checks:CHECKS"
-_PROGRAMS = "outlast.checkers._programs.checks:CHECKS"
-_AVAILABILITY = "outlast.checkers.availability.checks:CHECKS"
-_CONSISTENCY = "outlast.checkers.consistency.checks:CHECKS"
-_RUN = "outlast.checkers.checks:CHECKS"
+_DURABILITY = "outlast._internal.results.checkers.durability.checks:CHECKS"
+_PROGRAMS = "outlast._internal.results.checkers.programs.checks:CHECKS"
+_AVAILABILITY = "outlast._internal.results.checkers.availability.checks:CHECKS"
+_CONSISTENCY = "outlast._internal.results.checkers.consistency.checks:CHECKS"
+_RUN = "outlast._internal.results.checkers.checks:CHECKS"
 _MODELS = """register cas-register multi-register kv mutex owner-mutex reentrant-mutex semaphore stack queue set counter
 bank log list-append rw-register long-fork sessions unique-ids kafka comments sequential"""
 _FORMATS = "outlast jepsen-edn jepsen-txt json porcupine-kv plume dbcop cobra"
 
 PLUGIN = Plugin(
     faults={
-        "cascading": "outlast.faults.host.host_power_off:FAULTS",
-        "clock_drift": "outlast.faults.clock:FAULTS",
-        "clock_jump": "outlast.faults.clock:FAULTS",
-        "cpu_starve": "outlast.faults.process.cpu_starve:FAULTS",
-        "crash_loop": "outlast.faults.process.crash_loop:FAULTS",
-        "dcs_kill": "outlast.faults.process.dcs:FAULTS",
-        "dcs_pause": "outlast.faults.process.dcs:FAULTS",
-        "dcs_slow": "outlast.faults.process.cpu_starve:FAULTS",
-        "disk_full": "outlast.faults.disk.disk_full:FAULTS",
-        "disk_read_only": "outlast.faults.disk.disk_read_only:FAULTS",
-        "disk_slow": "outlast.faults.disk.disk_slow:FAULTS",
-        "failover": "outlast.faults.operator_commands:FAULTS",
-        "host_frozen": "outlast.faults.host.host_frozen:FAULTS",
-        "host_power_off": "outlast.faults.host.host_power_off:FAULTS",
-        "host_restart": "outlast.faults.host.host_restart:FAULTS",
-        "net_blackhole": "outlast.faults.network.net_blackhole:FAULTS",
-        "net_corrupt": "outlast.faults.network.net_corrupt:FAULTS",
-        "net_delay": "outlast.faults.network.net_delay:FAULTS",
-        "net_duplicate": "outlast.faults.network.net_duplicate:FAULTS",
-        "net_jitter": "outlast.faults.network.net_jitter:FAULTS",
-        "net_loss": "outlast.faults.network.net_loss:FAULTS",
-        "net_partition": "outlast.faults.network.net_partition:FAULTS",
-        "net_rate": "outlast.faults.network.net_rate:FAULTS",
-        "net_reset": "outlast.faults.network.net_reset:FAULTS",
-        "net_slow_close": "outlast.faults.network.net_slow_close:FAULTS",
-        "power_loss": "outlast.faults.disk.power_loss:FAULTS",
-        "process_kill": "outlast.faults.process.process_signal:FAULTS",
-        "process_pause": "outlast.faults.process.process_signal:FAULTS",
-        "process_stop": "outlast.faults.process.process_signal:FAULTS",
-        "restart": "outlast.faults.operator_commands:FAULTS",
-        "rolling_restart": "outlast.faults.host.host_restart:FAULTS",
-        "stop_all_start_all": "outlast.faults.process.stop_all:FAULTS",
-        "switchover": "outlast.faults.operator_commands:FAULTS",
+        "cascading": "outlast._internal.drill.faults.host.host_power_off:FAULTS",
+        "clock_drift": "outlast._internal.drill.faults.clock:FAULTS",
+        "clock_jump": "outlast._internal.drill.faults.clock:FAULTS",
+        "cpu_starve": "outlast._internal.drill.faults.process.cpu_starve:FAULTS",
+        "crash_loop": "outlast._internal.drill.faults.process.crash_loop:FAULTS",
+        "dcs_kill": "outlast._internal.drill.faults.process.dcs:FAULTS",
+        "dcs_pause": "outlast._internal.drill.faults.process.dcs:FAULTS",
+        "dcs_slow": "outlast._internal.drill.faults.process.cpu_starve:FAULTS",
+        "disk_full": "outlast._internal.drill.faults.disk.disk_full:FAULTS",
+        "disk_read_only": "outlast._internal.drill.faults.disk.disk_read_only:FAULTS",
+        "disk_slow": "outlast._internal.drill.faults.disk.disk_slow:FAULTS",
+        "failover": "outlast._internal.drill.faults.operator_commands:FAULTS",
+        "host_frozen": "outlast._internal.drill.faults.host.host_frozen:FAULTS",
+        "host_power_off": "outlast._internal.drill.faults.host.host_power_off:FAULTS",
+        "host_restart": "outlast._internal.drill.faults.host.host_restart:FAULTS",
+        "net_blackhole": "outlast._internal.drill.faults.network.net_blackhole:FAULTS",
+        "net_corrupt": "outlast._internal.drill.faults.network.net_corrupt:FAULTS",
+        "net_delay": "outlast._internal.drill.faults.network.net_delay:FAULTS",
+        "net_duplicate": "outlast._internal.drill.faults.network.net_duplicate:FAULTS",
+        "net_jitter": "outlast._internal.drill.faults.network.net_jitter:FAULTS",
+        "net_loss": "outlast._internal.drill.faults.network.net_loss:FAULTS",
+        "net_partition": "outlast._internal.drill.faults.network.net_partition:FAULTS",
+        "net_rate": "outlast._internal.drill.faults.network.net_rate:FAULTS",
+        "net_reset": "outlast._internal.drill.faults.network.net_reset:FAULTS",
+        "net_slow_close": "outlast._internal.drill.faults.network.net_slow_close:FAULTS",
+        "power_loss": "outlast._internal.drill.faults.disk.power_loss:FAULTS",
+        "process_kill": "outlast._internal.drill.faults.process.process_signal:FAULTS",
+        "process_pause": "outlast._internal.drill.faults.process.process_signal:FAULTS",
+        "process_stop": "outlast._internal.drill.faults.process.process_signal:FAULTS",
+        "restart": "outlast._internal.drill.faults.operator_commands:FAULTS",
+        "rolling_restart": "outlast._internal.drill.faults.host.host_restart:FAULTS",
+        "stop_all_start_all": "outlast._internal.drill.faults.process.stop_all:FAULTS",
+        "switchover": "outlast._internal.drill.faults.operator_commands:FAULTS",
     },
     workloads={"log": ".workloads.log:LogWorkload", "kv": ".workloads.kv:KvWorkload"},
-    services={"dns": "outlast.routes.name_service:DnsService"},
+    services={"dns": "outlast._internal.lab.routes.name_service:DnsService"},
     checks={  # in the order in which reports list them
         "acknowledged": _DURABILITY,
         "lost_writes": _DURABILITY,
@@ -93,11 +93,11 @@ PLUGIN = Plugin(
         "experiment": _RUN,
         "expected_finding": _RUN,
     },
-    models=dict.fromkeys(_MODELS.split(), "outlast.checkers.models:BUILT_IN"),
-    formats=dict.fromkeys(_FORMATS.split(), "outlast.history.formats:BUILT_IN"),
+    models=dict.fromkeys(_MODELS.split(), "outlast._internal.results.checkers.models:BUILT_IN"),
+    formats=dict.fromkeys(_FORMATS.split(), "outlast._internal.results.history.formats:BUILT_IN"),
     runtimes={
-        "netns": "outlast.hosts.netns.runtime:RUNTIME",
-        "docker": "outlast.hosts.docker.runtime:RUNTIME",
+        "netns": "outlast._internal.lab.hosts.netns.runtime:RUNTIME",
+        "docker": "outlast._internal.lab.hosts.docker.runtime:RUNTIME",
     },
     scenarios={
         "all": ".scenarios:ALL",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.experiments.campaigns.chaos import RANDOM_NODE, Choice, Scenario
+from outlast._internal.experiments.campaigns.chaos import RANDOM_NODE, Choice, Scenario
 
 _PRIMARY: Final = (
     Choice("process_kill", "primary", 3, {"process": "server"}),

@@ -1,6 +1,6 @@
 """Clients and workloads for the Kafka protocol."""
 
-from outlast.registry import MachineProgram, Plugin
+from outlast._internal.base.registry import MachineProgram, Plugin
 
 PLUGIN = Plugin(
     workloads={

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from outlast.checkers.definition import CheckDefinition, OnDemand
+from outlast._internal.results.checkers.definition import CheckDefinition, OnDemand
 
 if TYPE_CHECKING:
-    from outlast.plugins.kafka import group_reads
-    from outlast.plugins.kafka import transaction_checker as log_transactions
+    from outlast._internal.systems.kafka import group_reads
+    from outlast._internal.systems.kafka import transaction_checker as log_transactions
 else:
     group_reads, log_transactions = OnDemand.each(__package__, "group_reads transaction_checker")
 

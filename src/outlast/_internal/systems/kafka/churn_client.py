@@ -5,16 +5,16 @@ from __future__ import annotations
 import time
 from typing import Final
 
-from outlast.history.op import Outcome
-from outlast.plugins.kafka import transaction_wire as txn_wire
-from outlast.plugins.kafka import wire
-from outlast.plugins.kafka.client import find_leader
-from outlast.plugins.kafka.group_client import KafkaMember
-from outlast.plugins.kafka.transaction_client import TRANSACTIONS, KafkaTransactor
-from outlast.plugins.kafka.transaction_wire import ProducerSession
-from outlast.workloads.base import Invocation
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import Reply
+from outlast._internal.drill.workloads.base import Invocation
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.protocol_client import Reply
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.systems.kafka import transaction_wire as txn_wire
+from outlast._internal.systems.kafka import wire
+from outlast._internal.systems.kafka.client import find_leader
+from outlast._internal.systems.kafka.group_client import KafkaMember
+from outlast._internal.systems.kafka.transaction_client import TRANSACTIONS, KafkaTransactor
+from outlast._internal.systems.kafka.transaction_wire import ProducerSession
 
 _ABORTS_EVERY: Final = 4
 _ABANDONS_EVERY: Final = 25

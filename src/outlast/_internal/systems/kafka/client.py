@@ -13,13 +13,13 @@ from typing import Final
 
 import numpy as np
 
-from outlast.history.op import I64, Outcome
-from outlast.plugins.generic.workloads.log import contents_of
-from outlast.plugins.kafka import wire
-from outlast.plugins.kafka.security import kafka_security
-from outlast.workloads.base import Invocation
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import Contents, Reply, addresses_of
+from outlast._internal.drill.workloads.base import Invocation
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.protocol_client import Contents, Reply, addresses_of
+from outlast._internal.results.history.op import I64, Outcome
+from outlast._internal.systems.generic.workloads.log import contents_of
+from outlast._internal.systems.kafka import wire
+from outlast._internal.systems.kafka.security import kafka_security
 
 ASK_TIMEOUT_S: Final = 1.0
 FETCH_BYTES: Final = 4 << 20

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.plugins.kafka.churn_client import KafkaChurner
-from outlast.plugins.kafka.client import KafkaLog, read_kafka_log
-from outlast.plugins.kafka.group_client import group_client
-from outlast.plugins.kafka.security import kafka_security
-from outlast.plugins.kafka.transaction_client import KafkaTransactor, read_transactions
-from outlast.workloads.protocol_client import ClientFactory
+from outlast._internal.drill.workloads.protocol_client import ClientFactory
+from outlast._internal.systems.kafka.churn_client import KafkaChurner
+from outlast._internal.systems.kafka.client import KafkaLog, read_kafka_log
+from outlast._internal.systems.kafka.group_client import group_client
+from outlast._internal.systems.kafka.security import kafka_security
+from outlast._internal.systems.kafka.transaction_client import KafkaTransactor, read_transactions
 
 LOG: Final = ClientFactory(
     KafkaLog, read_kafka_log, is_default=True, durability="acks=all", check_config=kafka_security

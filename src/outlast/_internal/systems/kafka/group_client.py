@@ -10,14 +10,14 @@ import asyncio
 import json
 from typing import Final
 
-from outlast.history.op import Outcome
-from outlast.plugins.kafka import group_wire, wire
-from outlast.plugins.kafka.client import Broker, KafkaLog, find_leader
-from outlast.plugins.kafka.group_wire import Membership
-from outlast.plugins.kafka.log_group import members_of
-from outlast.workloads.base import Invocation
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import ProtocolClient, Reply, addresses_of
+from outlast._internal.drill.workloads.base import Invocation
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.protocol_client import ProtocolClient, Reply, addresses_of
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.systems.kafka import group_wire, wire
+from outlast._internal.systems.kafka.client import Broker, KafkaLog, find_leader
+from outlast._internal.systems.kafka.group_wire import Membership
+from outlast._internal.systems.kafka.log_group import members_of
 
 SESSION_MS: Final = 10_000
 _BYTES: Final = 32 << 10

@@ -16,15 +16,15 @@ from typing import ClassVar, Final
 
 import numpy as np
 
-from outlast.checkers.anomalies import finding_of
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.durability.writes import EVIDENCE_MAX
-from outlast.checkers.logs.log_order import partitions_in
-from outlast.checkers.values import nothing_to_judge, value_of
-from outlast.history.history import History
-from outlast.history.op import I64, Ops, Outcome
-from outlast.history.values import written
-from outlast.history.wording import plural
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.anomalies import finding_of
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import EVIDENCE_MAX
+from outlast._internal.results.checkers.logs.log_order import partitions_in
+from outlast._internal.results.checkers.values import nothing_to_judge, value_of
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64, Ops, Outcome
+from outlast._internal.results.history.values import written
 
 _TAKE: Final = "take"
 _WORKLOAD: Final = "log-group"

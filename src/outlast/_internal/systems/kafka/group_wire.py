@@ -11,7 +11,7 @@ import struct
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
-from outlast.plugins.kafka.wire import Reader, text
+from outlast._internal.systems.kafka.wire import Reader, text
 
 FIND_COORDINATOR: Final = (10, 1)
 JOIN_GROUP: Final = (11, 5)

@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar
 
-from outlast.workloads.base import Invocation, Options, unique_number
-from outlast.workloads.parameters import Parameter, small_int
-from outlast.workloads.routed import RoutedWorkload
+from outlast._internal.drill.workloads.base import Invocation, Options, unique_number
+from outlast._internal.drill.workloads.parameters import Parameter, small_int
+from outlast._internal.drill.workloads.routed import RoutedWorkload
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,9 +14,9 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.workloads.base import Invocation, Options, Txn, unique_number
-from outlast.workloads.parameters import Parameter, small_int
-from outlast.workloads.routed import RoutedWorkload
+from outlast._internal.drill.workloads.base import Invocation, Options, Txn, unique_number
+from outlast._internal.drill.workloads.parameters import Parameter, small_int
+from outlast._internal.drill.workloads.routed import RoutedWorkload
 
 TAKE: Final = "take"
 

@@ -14,8 +14,8 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.plugins.kafka import wire
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.systems.kafka import wire
 
 SASL_HANDSHAKE: Final = (17, 1)
 SASL_AUTHENTICATE: Final = (36, 0)

@@ -4,7 +4,7 @@ A final read with read_committed gives the contents of each partition, and every
 A transaction also writes a copy of each message that it consumes to the last partition, which shows how often each
 message was processed. The cost is O(n log n) in the number of messages.
 
-Source: several anomalies come from jepsen.tests.kafka, whose own histories ``checkers/logs/kafka.py`` checks.
+Source: several anomalies come from jepsen.tests.kafka, whose own histories ``results/checkers/logs/kafka.py`` checks.
 Torn transactions are described in jepsen.io/analyses/bufstream-0.1.0.
 """
 
@@ -19,15 +19,15 @@ from typing import ClassVar, Final, NamedTuple
 
 import numpy as np
 
-from outlast.checkers.anomalies import finding_of
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.durability.writes import no_final_read, nothing_acknowledged
-from outlast.checkers.logs.log_order import partitions_in, sent_too_late
-from outlast.checkers.values import value_of
-from outlast.history.history import History
-from outlast.history.op import Ops, Outcome
-from outlast.history.wording import plural
-from outlast.plugins.kafka.log_copies import original_of
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.anomalies import finding_of
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import no_final_read, nothing_acknowledged
+from outlast._internal.results.checkers.logs.log_order import partitions_in, sent_too_late
+from outlast._internal.results.checkers.values import value_of
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Ops, Outcome
+from outlast._internal.systems.kafka.log_copies import original_of
 
 _WORKLOAD: Final = "log-transactions"
 _SHOWN_EACH: Final = 4

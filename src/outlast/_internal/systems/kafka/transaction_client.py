@@ -18,18 +18,18 @@ from typing import Any, Final, TypeVar
 
 import numpy as np
 
-from outlast.history.op import ABANDONED, ABORTED, Outcome
-from outlast.plugins.generic.workloads.log import contents_of
-from outlast.plugins.kafka import transaction_wire as txn_wire
-from outlast.plugins.kafka import wire
-from outlast.plugins.kafka.client import Broker, consume, find_leader
-from outlast.plugins.kafka.group_client import find_coordinator
-from outlast.plugins.kafka.log_copies import copy_of
-from outlast.plugins.kafka.log_transactions import ABANDON, COMMIT, partitions_of
-from outlast.plugins.kafka.transaction_wire import ProducerSession
-from outlast.workloads.base import Invocation
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import Contents, Reply, addresses_of
+from outlast._internal.drill.workloads.base import Invocation
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.protocol_client import Contents, Reply, addresses_of
+from outlast._internal.results.history.op import ABANDONED, ABORTED, Outcome
+from outlast._internal.systems.generic.workloads.log import contents_of
+from outlast._internal.systems.kafka import transaction_wire as txn_wire
+from outlast._internal.systems.kafka import wire
+from outlast._internal.systems.kafka.client import Broker, consume, find_leader
+from outlast._internal.systems.kafka.group_client import find_coordinator
+from outlast._internal.systems.kafka.log_copies import copy_of
+from outlast._internal.systems.kafka.log_transactions import ABANDON, COMMIT, partitions_of
+from outlast._internal.systems.kafka.transaction_wire import ProducerSession
 
 TRANSACTION_TIMEOUT_MS: Final = 30_000
 _FETCH_BYTES: Final = 8 << 10

@@ -11,7 +11,7 @@ from __future__ import annotations
 import struct
 from typing import Final, NamedTuple
 
-from outlast.plugins.kafka.wire import Reader, text
+from outlast._internal.systems.kafka.wire import Reader, text
 
 INIT_PRODUCER_ID: Final = (22, 1)
 ADD_PARTITIONS: Final = (24, 1)

@@ -1,6 +1,6 @@
 """PostgreSQL under Patroni with etcd."""
 
-from outlast.registry import Plugin
+from outlast._internal.base.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"patroni": ".system:SYSTEM"},
@@ -14,7 +14,7 @@ PLUGIN = Plugin(
         "helm-cloudnative-pg": ".importers.cloudnative:CHART",
         "helm-pgo": ".importers.pgo_values:CHART",
         "autobase": ".importers.inventory:InventoryImporter",
-        "etcd": ".importers._etcd:EtcdImporter",
+        "etcd": ".importers.etcd:EtcdImporter",
     },
     containers={"patroni": ".importers.containers:PatroniContainers"},
     attachments={"patroni": ".attachment:PatroniAttachment"},

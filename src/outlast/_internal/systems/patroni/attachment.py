@@ -12,15 +12,17 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import ClusterError
-from outlast.plugins._deployment.patroni_values import tag_barring_promotion
-from outlast.plugins._deployment.releases import is_older
-from outlast.plugins.attached._eligibility import Eligibility
-from outlast.plugins.attached.api_tls import CERT_OPTION, ApiTls
-from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
-from outlast.plugins.attached.live_configuration import LiveConfiguration
-from outlast.plugins.attached.managers import (
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.deployment.patroni_values import tag_barring_promotion
+from outlast._internal.deployment.releases import is_older
+from outlast._internal.lab.interfaces import http
+from outlast._internal.places.attached.api_tls import CERT_OPTION, ApiTls
+from outlast._internal.places.attached.eligibility import Eligibility
+from outlast._internal.places.attached.identity import ServerIdentity, WrongTargetError
+from outlast._internal.places.attached.live_configuration import LiveConfiguration
+from outlast._internal.places.attached.managers import (
     LOOK_TIMEOUT_S,
     MOVE_TIMEOUT_S,
     URL,
@@ -31,14 +33,12 @@ from outlast.plugins.attached.managers import (
     SwitchoverAttachment,
     WantedLeader,
 )
-from outlast.plugins.attached.spec import AttachedNode, as_name
-from outlast.plugins.attached.sync_mode import SyncPolicy
-from outlast.plugins.patroni.https import HTTPS, explain, is_tls_failure, tls_context
-from outlast.plugins.patroni.rest import REST_PORT, MoveRefusedError, PatroniApi
-from outlast.plugins.patroni.section import PATRONI
-from outlast.plugins.postgres.servers.views import Connection
-from outlast.systems import http
-from outlast.timeout_scaling import scaled
+from outlast._internal.places.attached.spec import AttachedNode, as_name
+from outlast._internal.places.attached.sync_mode import SyncPolicy
+from outlast._internal.postgres.servers.views import Connection
+from outlast._internal.systems.patroni.https import HTTPS, explain, is_tls_failure, tls_context
+from outlast._internal.systems.patroni.rest import REST_PORT, MoveRefusedError, PatroniApi
+from outlast._internal.systems.patroni.section import PATRONI
 
 SAID_CHARS_MAX: Final = 200
 VERIFY_TIMEOUT_S: Final = 1.0
@@ -142,7 +142,7 @@ class PatroniAttachment(SwitchoverAttachment):
     ) -> None:
         """Read the dynamic configuration and the members' tags."""
         # imported lazily: most commands do not need this module
-        from outlast.plugins.patroni.live_configuration import take_answers
+        from outlast._internal.systems.patroni.live_configuration import take_answers
 
         manager = self.manager(access)
         config, cluster = await manager.ask("/config"), await manager.ask("/cluster")
@@ -440,7 +440,7 @@ def _describes(status: http.Answer, name: str, member: Mapping[str, object]) -> 
 
 def _outage_s(config: http.Answer) -> float:
     # imported lazily: most commands do not need this module
-    from outlast.plugins.patroni.settings import outage_model
+    from outlast._internal.systems.patroni.settings import outage_model
 
     pace = {key: str(config.field(key)) for key in ("ttl", "loop_wait")}
     known = {key: int(value) for key, value in pace.items() if value.isdecimal()}
@@ -486,7 +486,7 @@ def members(answer: http.Answer) -> dict[str, Mapping[str, object]]:
 def _user(project: str) -> tuple[str, str] | None:
     name, password = (os.environ.get(f"PATRONI_RESTAPI_{part}") for part in ("USERNAME", "PASSWORD"))
     if project and not password:
-        from outlast.plugins.patroni.compose_login import rest_login
+        from outlast._internal.systems.patroni.compose_login import rest_login
 
         return rest_login(project)
     return (name, password) if name and password else None

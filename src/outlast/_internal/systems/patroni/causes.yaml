@@ -1,4 +1,4 @@
-# Rules that identify the cause of a failure from Patroni's log. The format is in checkers/causes/rules.py.
+# Rules that identify the cause of a failure from Patroni's log. The format is in results/checkers/causes/rules.py.
 # Source of the messages: Patroni, ha.py and postgresql/rewind.py.
 changes:
   disk-full-restarted-in-place: [primary_start_timeout]

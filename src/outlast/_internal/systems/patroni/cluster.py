@@ -18,19 +18,19 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Final
 
-from outlast.config.cluster import NodeSpec, without_node
-from outlast.errors import ClusterError, StalledError
-from outlast.hosts.base import Host
-from outlast.plugins.etcd import member as etcd
-from outlast.plugins.patroni import settings
-from outlast.plugins.patroni.rest import MoveRefusedError, raise_if_unfinished
-from outlast.plugins.patroni.section import PATRONI
-from outlast.plugins.patroni.servers import MEMBER_FILE, PatroniServers
-from outlast.plugins.patroni.sites import Site, site_of, sites
-from outlast.plugins.postgres.servers.views import slot_names
-from outlast.systems.base import Role
-from outlast.systems.wait import wait_for, wait_for_with_logs
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config.cluster import NodeSpec, without_node
+from outlast._internal.base.errors import ClusterError, StalledError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.base import Host
+from outlast._internal.lab.interfaces.base import Role
+from outlast._internal.lab.interfaces.wait import wait_for, wait_for_with_logs
+from outlast._internal.postgres.servers.views import slot_names
+from outlast._internal.systems.etcd import member as etcd
+from outlast._internal.systems.patroni import settings
+from outlast._internal.systems.patroni.rest import MoveRefusedError, raise_if_unfinished
+from outlast._internal.systems.patroni.section import PATRONI
+from outlast._internal.systems.patroni.servers import MEMBER_FILE, PatroniServers
+from outlast._internal.systems.patroni.sites import Site, site_of, sites
 
 MOVE_TIMEOUT_S: Final = 90.0
 SYNC_TIMEOUT_S: Final = 10.0

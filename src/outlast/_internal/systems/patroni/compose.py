@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from importlib.metadata import version
 from typing import Final
 
-from outlast.clusters.export_coverage import ROLES, Coverage
-from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
-from outlast.plugins.compose.export.parts import (
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast._internal.lab.clusters.export_coverage import ROLES, Coverage
+from outlast._internal.monitoring.compose_export.parts import (
     CONFIG,
     DATA,
     DCS_DATA,
@@ -24,14 +24,14 @@ from outlast.plugins.compose.export.parts import (
     script,
     server,
 )
-from outlast.plugins.etcd.export import ETCD_FILE
-from outlast.plugins.etcd.member import CLIENT_PORT, PEER_PORT
-from outlast.plugins.etcd.section import ETCD, etcd_options
-from outlast.plugins.patroni.export import config_coverage, configurations
-from outlast.plugins.patroni.section import PATRONI
-from outlast.plugins.patroni.settings import REST_PORT, member_tags
-from outlast.plugins.postgres.routes.haproxy import HaproxyService
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.postgres.routes.haproxy import HaproxyService
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.systems.etcd.export import ETCD_FILE
+from outlast._internal.systems.etcd.member import CLIENT_PORT, PEER_PORT
+from outlast._internal.systems.etcd.section import ETCD, etcd_options
+from outlast._internal.systems.patroni.export import config_coverage, configurations
+from outlast._internal.systems.patroni.section import PATRONI
+from outlast._internal.systems.patroni.settings import REST_PORT, member_tags
 
 PASSWORDS: Final = {
     "superuser": "PATRONI_SUPERUSER_PASSWORD",

@@ -9,8 +9,8 @@ from typing import Final
 from ruamel.yaml import YAML
 from ruamel.yaml.error import YAMLError
 
-from outlast.errors import HostError
-from outlast.hosts.docker.compose import containers, read_file
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.hosts.docker.compose import containers, read_file
 
 _CONFIG: Final = re.compile(r"\bpatroni(?:\.py)? (/\S+\.ya?ml)")
 

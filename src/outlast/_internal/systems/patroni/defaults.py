@@ -9,16 +9,16 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins._deployment.model.patroni_dynamic import DEFAULT_TIMING
-from outlast.plugins.etcd.defaults import rendered_members
-from outlast.plugins.etcd.member import SMALL_HEAP
-from outlast.plugins.patroni import section, settings
-from outlast.plugins.patroni.sites import sites
-from outlast.plugins.postgres.servers.defaults import rendered_server, server_table
-from outlast.plugins.postgres.servers.settings import server_parameters, text
-from outlast.systems.credentials import Credentials
-from outlast.systems.defaults import DefaultsTable, RenderedSettings
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.deployment.model.patroni_dynamic import DEFAULT_TIMING
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.defaults import DefaultsTable, RenderedSettings
+from outlast._internal.postgres.servers.defaults import rendered_server, server_table
+from outlast._internal.postgres.servers.settings import server_parameters, text
+from outlast._internal.systems.etcd.defaults import rendered_members
+from outlast._internal.systems.etcd.member import SMALL_HEAP
+from outlast._internal.systems.patroni import section, settings
+from outlast._internal.systems.patroni.sites import sites
 
 _FAILOVER: Final = {
     **{name: str(seconds) for name, seconds in DEFAULT_TIMING.items()},

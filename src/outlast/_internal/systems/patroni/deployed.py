@@ -9,17 +9,20 @@ from typing import Any, Final
 
 from pydantic import JsonValue
 
-from outlast.config.cluster import DCS_MAX
-from outlast.config.document import dotted
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.patroni import parse_int
-from outlast.plugins._deployment.formats.settings import Edit, FileSetting, FileSettings
-from outlast.plugins._deployment.model.patroni import PatroniDeployment
-from outlast.plugins._deployment.model.patroni_dynamic import PatroniDynamicConfig
-from outlast.plugins._deployment.model.patroni_local import REJOIN_SWITCHES
-from outlast.plugins._deployment.services import HostService
-from outlast.plugins.patroni.editing.files import (
+from outlast._internal.base.config.cluster import DCS_MAX
+from outlast._internal.base.config.document import dotted
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.patroni import parse_int
+from outlast._internal.deployment.formats.settings import Edit, FileSetting, FileSettings
+from outlast._internal.deployment.model.patroni import PatroniDeployment
+from outlast._internal.deployment.model.patroni_dynamic import PatroniDynamicConfig
+from outlast._internal.deployment.model.patroni_local import REJOIN_SWITCHES
+from outlast._internal.deployment.services import HostService
+from outlast._internal.postgres.deployed.cluster import DeployedCluster
+from outlast._internal.postgres.deployed.editor import DeployedEditor
+from outlast._internal.postgres.editing.editor import PARAMETERS, SettingsChange
+from outlast._internal.systems.patroni.editing.files import (
     PatroniEditor,
     ShowConfigEditor,
     dynamic_settings,
@@ -27,10 +30,7 @@ from outlast.plugins.patroni.editing.files import (
     node_tags,
     placed,
 )
-from outlast.plugins.patroni.settings import timing
-from outlast.plugins.postgres._deployed.cluster import DeployedCluster
-from outlast.plugins.postgres._deployed.editor import DeployedEditor
-from outlast.plugins.postgres.editing.editor import PARAMETERS, SettingsChange
+from outlast._internal.systems.patroni.settings import timing
 
 _DEFAULT_WAL_KEEP_SIZE: Final = "128MB"
 _SYNC_STANDBYS_MAX: Final = 64

@@ -8,15 +8,15 @@ from typing import Final
 
 import psycopg
 
-from outlast.clusters import lifecycle
-from outlast.clusters.diagnosis import CheckState, Diagnosis
-from outlast.config import load_cluster
-from outlast.errors import OutlastError
-from outlast.extras import pip_install_command
-from outlast.plugins.etcd.doctor import check_etcd
-from outlast.plugins.postgres.doctor import check_postgres
-from outlast.systems.base import HasServers
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.base.extras import pip_install_command
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
+from outlast._internal.lab.interfaces.base import HasServers
+from outlast._internal.postgres.doctor import check_postgres
+from outlast._internal.systems.etcd.doctor import check_etcd
 
 CLUSTER_CHECK: Final = "trial cluster"
 _TIMEOUT_S: Final = 30.0

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.clusters import exports
-from outlast.clusters.export_coverage import PRIORITIES, ROLES, TAGS, Coverage
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.plugins.etcd import export as etcd
-from outlast.plugins.etcd.member import CLIENT_PORT
-from outlast.plugins.patroni import settings
-from outlast.plugins.patroni.section import PATRONI
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers.seed import SUPERUSER
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.lab.clusters import exports
+from outlast._internal.lab.clusters.export_coverage import PRIORITIES, ROLES, TAGS, Coverage
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers.seed import SUPERUSER
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines
+from outlast._internal.systems.etcd import export as etcd
+from outlast._internal.systems.etcd.member import CLIENT_PORT
+from outlast._internal.systems.patroni import settings
+from outlast._internal.systems.patroni.section import PATRONI
 
 DATA_DIR: Final = "/var/lib/postgresql/data"
 _CHECKSUMS_BY_DEFAULT: Final = 18

@@ -7,12 +7,12 @@ import json
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.plugins._deployment.patroni_values import tag_barring_promotion
-from outlast.plugins.etcd import exporter as etcd
-from outlast.plugins.monitoring.exporter.config import ExporterConfig
-from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S, SystemProbes
-from outlast.plugins.monitoring.exporter.state import ManagerSample
-from outlast.plugins.patroni.rest import REST_PORT, PatroniApi
+from outlast._internal.deployment.patroni_values import tag_barring_promotion
+from outlast._internal.monitoring.exporter.config import ExporterConfig
+from outlast._internal.monitoring.exporter.probes import LOOK_TIMEOUT_S, SystemProbes
+from outlast._internal.monitoring.exporter.state import ManagerSample
+from outlast._internal.systems.etcd import exporter as etcd
+from outlast._internal.systems.patroni.rest import REST_PORT, PatroniApi
 
 
 class PatroniProbe:

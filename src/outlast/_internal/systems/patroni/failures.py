@@ -8,19 +8,19 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.history._lab_differences import MANAGER_STAYS_DOWN
-from outlast.history.assessment import UntestedItem
-from outlast.plugins._deployment.formats.patroni import parse_bool
-from outlast.plugins.patroni import settings
-from outlast.plugins.patroni.section import PATRONI
-from outlast.plugins.patroni.sites import sites
-from outlast.plugins.postgres._failures.circumstances import Circumstances, stated_circumstances
-from outlast.plugins.postgres._failures.selection import STALE_QUORUM
-from outlast.plugins.postgres.failures import BRIEF_S, START_S, FailureCatalog, Step, step
-from outlast.plugins.postgres.replication_mode import ReplicationMode
-from outlast.plugins.postgres.servers.settings import server_parameters
-from outlast.systems.assessment import FailureMode
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.lab_differences import MANAGER_STAYS_DOWN
+from outlast._internal.deployment.formats.patroni import parse_bool
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.postgres.failures.circumstances import Circumstances, stated_circumstances
+from outlast._internal.postgres.failures.selection import STALE_QUORUM
+from outlast._internal.postgres.failures.standard import BRIEF_S, START_S, FailureCatalog, Step, step
+from outlast._internal.postgres.replication_mode import ReplicationMode
+from outlast._internal.postgres.servers.settings import server_parameters
+from outlast._internal.results.history.assessment import UntestedItem
+from outlast._internal.systems.patroni import settings
+from outlast._internal.systems.patroni.section import PATRONI
+from outlast._internal.systems.patroni.sites import sites
 
 BURST_MB: Final = 64
 """The amount of WAL, in megabytes, that the ``wal_burst`` fault writes by default."""

@@ -15,13 +15,13 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.plugins.patroni.section import PATRONI
-from outlast.plugins.patroni.settings import member_tags
-from outlast.systems.builds import own_program
-from outlast.systems.programs import ANSWER_TIMEOUT_S, self_description
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces.builds import own_program
+from outlast._internal.lab.interfaces.programs import ANSWER_TIMEOUT_S, self_description
+from outlast._internal.systems.patroni.section import PATRONI
+from outlast._internal.systems.patroni.settings import member_tags
 
 
 @dataclass(frozen=True, slots=True)

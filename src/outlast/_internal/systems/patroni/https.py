@@ -6,7 +6,7 @@ import os
 import ssl
 from typing import Final
 
-from outlast.plugins.attached.api_tls import CA_OPTION, CERT_OPTION, ApiTls
+from outlast._internal.places.attached.api_tls import CA_OPTION, CERT_OPTION, ApiTls
 
 HTTPS: Final = "https://"
 _NOT_TLS: Final = (

@@ -8,11 +8,11 @@ from typing import Final
 
 from patroni.utils import parse_int
 
-from outlast.config.formats.base import Path
-from outlast.plugins.attached.live_configuration import LiveConfiguration, LiveNode
-from outlast.plugins.attached.spec import as_name
-from outlast.plugins.patroni.importers.dynamic import KEYS
-from outlast.plugins.patroni.settings import PRIORITY_TAGS, SWITCH_TAGS
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.places.attached.live_configuration import LiveConfiguration, LiveNode
+from outlast._internal.places.attached.spec import as_name
+from outlast._internal.systems.patroni.importers.dynamic import KEYS
+from outlast._internal.systems.patroni.settings import PRIORITY_TAGS, SWITCH_TAGS
 
 _POSTGRESQL: Final = (
     *("use_pg_rewind", "use_slots", "pg_ctl_timeout"),

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.etcd.monitoring import members_job, with_members
-from outlast.plugins.monitoring.prometheus import ScrapeJob
-from outlast.plugins.monitoring.system_monitoring import SystemMonitoring
-from outlast.plugins.patroni.settings import REST_PORT
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.monitoring.prometheus import ScrapeJob
+from outlast._internal.monitoring.system_monitoring import SystemMonitoring
+from outlast._internal.systems.etcd.monitoring import members_job, with_members
+from outlast._internal.systems.patroni.settings import REST_PORT
 
 PATRONI_SCRAPE_S: Final = 5
 """The scrape interval for Patroni, in seconds.

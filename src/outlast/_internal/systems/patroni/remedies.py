@@ -11,13 +11,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import asdict, replace
 from typing import Final
 
-from outlast.history.assessment import FindingKind
-from outlast.plugins.patroni import settings
-from outlast.plugins.patroni.failures import dynamic_settings, postgresql_setting
-from outlast.plugins.patroni.section import PATRONI
-from outlast.plugins.postgres._failures.selection import STALE_NODE, STALE_QUORUM
-from outlast.plugins.postgres.remedies import RemedyCatalog, together
-from outlast.systems.assessment import Remedy
+from outlast._internal.lab.interfaces.assessment import Remedy
+from outlast._internal.postgres.failures.selection import STALE_NODE, STALE_QUORUM
+from outlast._internal.postgres.remedies import RemedyCatalog, together
+from outlast._internal.results.history.assessment import FindingKind
+from outlast._internal.systems.patroni import settings
+from outlast._internal.systems.patroni.failures import dynamic_settings, postgresql_setting
+from outlast._internal.systems.patroni.section import PATRONI
 
 FASTEST: Final = settings.TIMINGS["fast"]
 ELECTION_S: Final = 2

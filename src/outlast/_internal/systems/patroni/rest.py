@@ -9,8 +9,8 @@ import ssl
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.errors import ClusterError, StalledError
-from outlast.systems import http
+from outlast._internal.base.errors import ClusterError, StalledError
+from outlast._internal.lab.interfaces import http
 
 REST_PORT: Final = 8008
 _UNAUTHORIZED: Final = 401

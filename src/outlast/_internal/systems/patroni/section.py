@@ -7,7 +7,7 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.sections import ClusterSection
+from outlast._internal.base.config.sections import ClusterSection
 
 PATRONI: Final[ClusterSection[Mapping[str, JsonValue]]] = ClusterSection(
     "patroni", dict, "settings to merge into Patroni's configuration", annotation=Mapping[str, JsonValue]

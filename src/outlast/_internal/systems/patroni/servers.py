@@ -9,24 +9,31 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.hosts.agent import exit_watch
-from outlast.hosts.base import Host, Lab, Program
-from outlast.plugins.etcd import member as etcd
-from outlast.plugins.patroni import settings
-from outlast.plugins.patroni.rest import PatroniApi
-from outlast.plugins.patroni.sites import Site, site_of, sites
-from outlast.plugins.postgres.backups.backup import node_command
-from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.servers import server, views
-from outlast.plugins.postgres.servers.operations import OperableServers
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.plugins.postgres.servers.server_group import LOOK_TIMEOUT_S, POSTGRES
-from outlast.systems import hostnames, http, maintenance
-from outlast.systems.base import Cluster, ClusterView, HealthCheck, NodeView, OutageModel, Role
-from outlast.systems.builds import own_program
-from outlast.systems.credentials import Credentials
-from outlast.systems.wait import wait_for
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.lab.hosts.agent import exit_watch
+from outlast._internal.lab.hosts.base import Host, Lab, Program
+from outlast._internal.lab.interfaces import hostnames, http, maintenance
+from outlast._internal.lab.interfaces.base import (
+    Cluster,
+    ClusterView,
+    HealthCheck,
+    NodeView,
+    OutageModel,
+    Role,
+)
+from outlast._internal.lab.interfaces.builds import own_program
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.backups.backup import node_command
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.postgres.servers import server, views
+from outlast._internal.postgres.servers.operations import OperableServers
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
+from outlast._internal.postgres.servers.server_group import LOOK_TIMEOUT_S, POSTGRES
+from outlast._internal.systems.etcd import member as etcd
+from outlast._internal.systems.patroni import settings
+from outlast._internal.systems.patroni.rest import PatroniApi
+from outlast._internal.systems.patroni.sites import Site, site_of, sites
 
 PROCESS: Final = "patroni"
 WATCHDOG: Final = "watchdog"
@@ -107,7 +114,7 @@ class PatroniServers(OperableServers):
     def dcs_cluster(self) -> Cluster:
         """Return the etcd members of the writable Patroni cluster as a separate ``Cluster`` object."""
         # imported lazily: only suites that test the DCS need this module
-        from outlast.plugins.etcd._dcs import EtcdDcs
+        from outlast._internal.systems.etcd.dcs import EtcdDcs
 
         return EtcdDcs(self, self.site.dcs, self.start_etcd)
 
@@ -180,7 +187,7 @@ class PatroniServers(OperableServers):
             await host.spawn(
                 Program(
                     WATCHDOG,
-                    ["outlast.plugins.patroni.watchdog:main", str(settings.watchdog_pipe(host))],
+                    ["outlast._internal.systems.patroni.watchdog:main", str(settings.watchdog_pipe(host))],
                     "log/watchdog.log",
                     module=True,
                 )

@@ -11,31 +11,31 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.hosts import certificates
-from outlast.hosts.base import Host
-from outlast.plugins._deployment.formats.patroni import parse_bool, parse_int
-from outlast.plugins._deployment.model.patroni_dynamic import effective_timing
-from outlast.plugins._deployment.patroni_values import tag_barring_promotion
-from outlast.plugins.etcd.member import CLIENT_PORT
-from outlast.plugins.patroni.rest import REST_PORT as REST_PORT
-from outlast.plugins.patroni.section import PATRONI
-from outlast.plugins.patroni.sites import site_of, sites
-from outlast.plugins.patroni.umask import kept_umask
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers.seed import SUPERUSER
-from outlast.plugins.postgres.servers.server import NODE_SETTING, SOCKET_DIR, quote
-from outlast.plugins.postgres.servers.settings import (
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.deployment.formats.patroni import parse_bool, parse_int
+from outlast._internal.deployment.model.patroni_dynamic import effective_timing
+from outlast._internal.deployment.patroni_values import tag_barring_promotion
+from outlast._internal.lab.hosts import certificates
+from outlast._internal.lab.hosts.base import Host
+from outlast._internal.lab.interfaces.base import HealthCheck, OutageModel, Role
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.hostnames import advertised
+from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers.seed import SUPERUSER
+from outlast._internal.postgres.servers.server import NODE_SETTING, SOCKET_DIR, quote
+from outlast._internal.postgres.servers.settings import (
     POSTGRES_PORT,
     REPLICATOR,
     listen_addresses,
     server_parameters,
     text,
 )
-from outlast.systems.base import HealthCheck, OutageModel, Role
-from outlast.systems.credentials import Credentials
-from outlast.systems.hostnames import advertised
+from outlast._internal.systems.etcd.member import CLIENT_PORT
+from outlast._internal.systems.patroni.rest import REST_PORT as REST_PORT
+from outlast._internal.systems.patroni.section import PATRONI
+from outlast._internal.systems.patroni.sites import site_of, sites
+from outlast._internal.systems.patroni.umask import kept_umask
 
 REST_USER: Final = "patroni"
 SWITCH_TAGS: Final = ("nofailover", "noloadbalance", "clonefrom", "nosync", "nostream")

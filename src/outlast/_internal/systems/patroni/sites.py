@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
 
 
 @dataclass(frozen=True, slots=True)

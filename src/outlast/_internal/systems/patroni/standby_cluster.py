@@ -12,16 +12,16 @@ from __future__ import annotations
 import json
 from typing import Final
 
-from outlast.errors import ClusterError
-from outlast.files import write_atomic
-from outlast.plugins.etcd import member as etcd
-from outlast.plugins.patroni.cluster import MOVE_TIMEOUT_S, SYNC_TIMEOUT_S, PatroniCluster
-from outlast.plugins.patroni.sites import Site, site_of, sites
-from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.servers.server import PostgresServer
-from outlast.systems import operator_log
-from outlast.systems.wait import wait_for
-from outlast.units import parse_lsn
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.base.units import parse_lsn
+from outlast._internal.lab.interfaces import operator_log
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.postgres.servers.server import PostgresServer
+from outlast._internal.systems.etcd import member as etcd
+from outlast._internal.systems.patroni.cluster import MOVE_TIMEOUT_S, SYNC_TIMEOUT_S, PatroniCluster
+from outlast._internal.systems.patroni.sites import Site, site_of, sites
 
 RECORD: Final = "active-site"
 """A file in the lab directory that holds the Patroni scope (cluster name) of the site that takes writes.

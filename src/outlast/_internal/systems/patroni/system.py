@@ -21,34 +21,34 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.errors import StalledError, UnavailableError
-from outlast.hosts.base import Lab
-from outlast.plugins.etcd import member as etcd
-from outlast.plugins.patroni import settings
-from outlast.plugins.patroni.cluster import PatroniCluster
-from outlast.plugins.patroni.features import features_used, require
-from outlast.plugins.patroni.section import PATRONI
-from outlast.plugins.patroni.sites import illegal_sites, site_of, sites
-from outlast.plugins.patroni.standby_cluster import TwoSiteCluster
-from outlast.plugins.patroni.tuning import KNOB
-from outlast.plugins.patroni.upgrade import UpgradablePatroni
-from outlast.plugins.patroni.weaknesses import WEAKNESSES
-from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers.bootstrap import make_data, not_streaming
-from outlast.plugins.postgres.servers.parameter_check import refused_parameters
-from outlast.plugins.postgres.servers.seed import SUPERUSER
-from outlast.plugins.postgres.servers.server import PostgresServer
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines, own_parameters
-from outlast.plugins.postgres.system import PostgresSystem, ProgramDefaults
-from outlast.systems import credentials, http
-from outlast.systems.base import Progress
-from outlast.systems.builds import printed_version
-from outlast.systems.hostnames import illegal_hostnames
-from outlast.systems.on_demand import on_demand
-from outlast.systems.system import publish
-from outlast.systems.wait import wait_for, wait_for_with_logs
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.errors import StalledError, UnavailableError
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces import credentials, http
+from outlast._internal.lab.interfaces.base import Progress
+from outlast._internal.lab.interfaces.builds import printed_version
+from outlast._internal.lab.interfaces.hostnames import illegal_hostnames
+from outlast._internal.lab.interfaces.on_demand import on_demand
+from outlast._internal.lab.interfaces.system import publish
+from outlast._internal.lab.interfaces.wait import wait_for, wait_for_with_logs
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers.bootstrap import make_data, not_streaming
+from outlast._internal.postgres.servers.parameter_check import refused_parameters
+from outlast._internal.postgres.servers.seed import SUPERUSER
+from outlast._internal.postgres.servers.server import PostgresServer
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines, own_parameters
+from outlast._internal.postgres.system import PostgresSystem, ProgramDefaults
+from outlast._internal.systems.etcd import member as etcd
+from outlast._internal.systems.patroni import settings
+from outlast._internal.systems.patroni.cluster import PatroniCluster
+from outlast._internal.systems.patroni.features import features_used, require
+from outlast._internal.systems.patroni.section import PATRONI
+from outlast._internal.systems.patroni.sites import illegal_sites, site_of, sites
+from outlast._internal.systems.patroni.standby_cluster import TwoSiteCluster
+from outlast._internal.systems.patroni.tuning import KNOB
+from outlast._internal.systems.patroni.upgrade import UpgradablePatroni
+from outlast._internal.systems.patroni.weaknesses import WEAKNESSES
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,7 +109,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
     failure_catalog = on_demand(".failures:PatroniFailures")
     remedy_catalog = on_demand(".remedies:PatroniRemedies")
     replication_mode = on_demand(".failures:replication_mode")
-    _deployed_cluster = on_demand("._deployed:DeployedPatroni")
+    _deployed_cluster = on_demand(".deployed:DeployedPatroni")
     health_check = staticmethod(settings.health_check)
 
     def __init__(self, timeouts: PatroniTimeouts = TIMEOUTS) -> None:

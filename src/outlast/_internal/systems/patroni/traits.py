@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from outlast.plugins.postgres.traits import SERVER_TRAITS
+from outlast._internal.postgres.traits import SERVER_TRAITS
 
 TRAITS: Final = replace(
     SERVER_TRAITS,

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import asdict
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.patroni import settings
-from outlast.systems.tuning import Knob, Timing
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.interfaces.tuning import Knob, Timing
+from outlast._internal.systems.patroni import settings
 
 
 def _timing(spec: ClusterSpec, ttl: int) -> Timing:

@@ -12,19 +12,19 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ClusterError
-from outlast.plugins.patroni.cluster import COPY_TIMEOUT_S, MOVE_TIMEOUT_S, PatroniCluster
-from outlast.plugins.patroni.section import PATRONI
-from outlast.plugins.patroni.servers import PROCESS
-from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.plugins.postgres.servers import logical_copy
-from outlast.plugins.postgres.servers.bootstrap import make_empty_data
-from outlast.plugins.postgres.servers.logical_copy import LogicalPeer
-from outlast.plugins.postgres.servers.seed import SUPERUSER, initdb
-from outlast.plugins.postgres.servers.server import SOCKET_DIR, PostgresServer
-from outlast.plugins.postgres.servers.server_group import POSTGRES
-from outlast.systems.wait import wait_for_with_logs, wait_until_ready
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.interfaces.wait import wait_for_with_logs, wait_until_ready
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.postgres.servers import logical_copy
+from outlast._internal.postgres.servers.bootstrap import make_empty_data
+from outlast._internal.postgres.servers.logical_copy import LogicalPeer
+from outlast._internal.postgres.servers.seed import SUPERUSER, initdb
+from outlast._internal.postgres.servers.server import SOCKET_DIR, PostgresServer
+from outlast._internal.postgres.servers.server_group import POSTGRES
+from outlast._internal.systems.patroni.cluster import COPY_TIMEOUT_S, MOVE_TIMEOUT_S, PatroniCluster
+from outlast._internal.systems.patroni.section import PATRONI
+from outlast._internal.systems.patroni.servers import PROCESS
 
 NEW_DATA: Final = "data.upgraded"
 STOPPING: Final = "stopping"
@@ -38,7 +38,7 @@ REPLICATING: Final = "upgrade-replicates"
 class UpgradablePatroni(PatroniCluster):
     """A Patroni cluster that can be upgraded. It is used unless the lab also has a standby cluster.
 
-    It implements ``outlast.plugins.postgres.servers.upgradable.Upgradable``.
+    It implements ``postgres.servers.upgradable.Upgradable``.
     """
 
     async def manager_version(self, node: str) -> str:

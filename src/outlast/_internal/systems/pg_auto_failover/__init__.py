@@ -1,6 +1,6 @@
 """PostgreSQL managed by pg_auto_failover: one monitor, and a keeper (pg_autoctl) for each server."""
 
-from outlast.registry import MachineProgram, Plugin
+from outlast._internal.base.registry import MachineProgram, Plugin
 
 PLUGIN = Plugin(
     systems={"pg_auto_failover": ".system:SYSTEM"},

@@ -10,13 +10,13 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.history.assessment import FindingKind, UntestedItem
-from outlast.plugins.pg_auto_failover import settings
-from outlast.plugins.postgres.failures import START_S, FailureCatalog, step
-from outlast.plugins.postgres.remedies import RemedyCatalog
-from outlast.plugins.postgres.replication_mode import ReplicationMode, stated_mode
-from outlast.systems.assessment import FailureMode, Remedy
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.interfaces.assessment import FailureMode, Remedy
+from outlast._internal.postgres.failures.standard import START_S, FailureCatalog, step
+from outlast._internal.postgres.remedies import RemedyCatalog
+from outlast._internal.postgres.replication_mode import ReplicationMode, stated_mode
+from outlast._internal.results.history.assessment import FindingKind, UntestedItem
+from outlast._internal.systems.pg_auto_failover import settings
 
 _CANDIDATE_BEHIND: Final = "candidate-behind"
 _FURTHER_FAILURES: Final = (

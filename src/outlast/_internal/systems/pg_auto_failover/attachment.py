@@ -14,12 +14,13 @@ from typing import Final
 
 import psycopg
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import ClusterError
-from outlast.plugins.attached._eligibility import Eligibility
-from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
-from outlast.plugins.attached.live_configuration import LiveConfiguration, LiveNode
-from outlast.plugins.attached.managers import (
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.places.attached.eligibility import Eligibility
+from outlast._internal.places.attached.identity import ServerIdentity, WrongTargetError
+from outlast._internal.places.attached.live_configuration import LiveConfiguration, LiveNode
+from outlast._internal.places.attached.managers import (
     LOOK_TIMEOUT_S,
     URL,
     Discovered,
@@ -29,16 +30,19 @@ from outlast.plugins.attached.managers import (
     SwitchoverAttachment,
     WantedLeader,
 )
-from outlast.plugins.attached.scopes import matching_scopes, scopes_of
-from outlast.plugins.attached.spec import AttachedNode, as_name
-from outlast.plugins.attached.sync_mode import SyncPolicy
-from outlast.plugins.pg_auto_failover.monitor import WRITES, Monitor
-from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE, MONITOR_DEFAULTS, PG_AUTO_FAILOVER
-from outlast.plugins.pg_auto_failover.settings import REPLICATOR, outage_model
-from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers.remote_probe import one_line, servers_of
-from outlast.plugins.postgres.servers.views import Connection
-from outlast.timeout_scaling import scaled
+from outlast._internal.places.attached.scopes import matching_scopes, scopes_of
+from outlast._internal.places.attached.spec import AttachedNode, as_name
+from outlast._internal.places.attached.sync_mode import SyncPolicy
+from outlast._internal.postgres.servers.any_encoding import open_connection
+from outlast._internal.postgres.servers.remote_probe import one_line, servers_of
+from outlast._internal.postgres.servers.views import Connection
+from outlast._internal.systems.pg_auto_failover.monitor import WRITES, Monitor
+from outlast._internal.systems.pg_auto_failover.section import (
+    MONITOR_DATABASE,
+    MONITOR_DEFAULTS,
+    PG_AUTO_FAILOVER,
+)
+from outlast._internal.systems.pg_auto_failover.settings import REPLICATOR, outage_model
 
 _SLOT: Final = "pgautofailover_standby_"
 """The prefix of pg_auto_failover's replication slot names. The suffix is the node id, which is unique per monitor."""

@@ -1,5 +1,5 @@
 # Rules that identify the cause of a failure from the monitor and keeper logs. The format is in
-# checkers/causes/rules.py.
+# results/checkers/causes/rules.py.
 # Source of the messages: pg_auto_failover, group_state_machine.c and service_keeper.c.
 changes:
   lag-limit: [promote_wal_log_threshold]

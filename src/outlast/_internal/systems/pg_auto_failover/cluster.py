@@ -17,18 +17,18 @@ from typing import Final
 
 import psycopg
 
-from outlast.clock import now_ns, seconds_between
-from outlast.config.cluster import NodeSpec, without_node
-from outlast.errors import ClusterError
-from outlast.hosts.base import Host
-from outlast.plugins.pg_auto_failover import keeper, settings
-from outlast.plugins.pg_auto_failover.monitor import WRITES
-from outlast.plugins.pg_auto_failover.servers import STOP_TIMEOUT_S, PgAutoFailoverServers
-from outlast.plugins.postgres.builds.chosen import postgres_origin
-from outlast.plugins.postgres.section import POSTGRESQL, with_parameters
-from outlast.plugins.postgres.servers.server import PostgresServer
-from outlast.plugins.postgres.servers.views import Connection, slot_names
-from outlast.systems.wait import wait_for, wait_for_with_logs
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.config.cluster import NodeSpec, without_node
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.hosts.base import Host
+from outlast._internal.lab.interfaces.wait import wait_for, wait_for_with_logs
+from outlast._internal.postgres.builds.chosen import postgres_origin
+from outlast._internal.postgres.section import POSTGRESQL, with_parameters
+from outlast._internal.postgres.servers.server import PostgresServer
+from outlast._internal.postgres.servers.views import Connection, slot_names
+from outlast._internal.systems.pg_auto_failover import keeper, settings
+from outlast._internal.systems.pg_auto_failover.monitor import WRITES
+from outlast._internal.systems.pg_auto_failover.servers import STOP_TIMEOUT_S, PgAutoFailoverServers
 
 MOVE_TIMEOUT_S: Final = 90.0
 COPY_TIMEOUT_S: Final = 900.0

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from outlast.clusters.export_coverage import PRIORITIES, ROLES, Coverage
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.compose.export.parts import (
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.clusters.export_coverage import PRIORITIES, ROLES, Coverage
+from outlast._internal.monitoring.compose_export.parts import (
     CONFIG,
     DATA,
     POSTGRES_MAJOR,
@@ -24,9 +24,9 @@ from outlast.plugins.compose.export.parts import (
     server_conf,
     server_coverage,
 )
-from outlast.plugins.pg_auto_failover import fast_forward_fix, keeper, settings
-from outlast.plugins.postgres.servers.bootstrap import identifier, literal
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.postgres.servers.bootstrap import identifier, literal
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.systems.pg_auto_failover import fast_forward_fix, keeper, settings
 
 PASSWORDS: Final = {
     **SUPERUSER_PASSWORD,

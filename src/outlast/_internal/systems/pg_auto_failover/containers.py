@@ -10,22 +10,22 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.config.importers.base import At, shown
-from outlast.plugins._deployment.formats.values import switch
-from outlast.plugins.compose.importer._roles import MANAGED, ContainerRole
-from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.readers import ContainerCluster
-from outlast.plugins.compose.importer.server_settings import (
+from outlast._internal.base.config.importers.base import At, shown
+from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.roles import MANAGED, ContainerRole
+from outlast._internal.deployment.compose.variables import Text
+from outlast._internal.deployment.formats.values import switch
+from outlast._internal.systems.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS
+from outlast._internal.translate.compose.readers import ContainerCluster
+from outlast._internal.translate.compose.server_settings import (
     report_unseen,
     server_parameters,
     take_checksums_and_hba,
 )
-from outlast.plugins.compose.importer.variables import Text
-from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.postgres import take_parameters
-from outlast.plugins.postgres.importers.synchronous import take_sync
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.postgres import take_parameters
+from outlast._internal.translate.synchronous import take_sync
 
 _NAME: Final = re.compile(r"pg[_-]?auto[_-]?(failover|ctl)|pgaf|autoctl_node", re.IGNORECASE)
 _CREATE: Final = r"pg_autoctl[ \t]+create[ \t]+(monitor|postgres|coordinator|worker)"

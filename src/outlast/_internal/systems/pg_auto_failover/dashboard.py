@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.plugins.monitoring.grafana.model import (
+from outlast._internal.monitoring.grafana.model import (
     REPLAY_LAG,
     REPLAY_LAG_AGE,
     SUMMARY,
@@ -16,7 +16,7 @@ from outlast.plugins.monitoring.grafana.model import (
     state_labels,
     timeline,
 )
-from outlast.plugins.pg_auto_failover.exporter import STATE_CODES, UNKNOWN
+from outlast._internal.systems.pg_auto_failover.exporter import STATE_CODES, UNKNOWN
 
 _STABLE: Final = {
     "primary": PanelState(STATE_CODES["primary"], "primary", "blue"),

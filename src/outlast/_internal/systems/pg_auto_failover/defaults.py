@@ -6,12 +6,16 @@ from dataclasses import replace
 from typing import Final
 from urllib.parse import parse_qsl, urlsplit
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.pg_auto_failover import settings
-from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS, PG_AUTO_FAILOVER
-from outlast.plugins.postgres.servers.defaults import rendered_server, server_table
-from outlast.plugins.postgres.servers.settings import text
-from outlast.systems.defaults import DefaultsTable, RenderedSettings
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.interfaces.defaults import DefaultsTable, RenderedSettings
+from outlast._internal.postgres.servers.defaults import rendered_server, server_table
+from outlast._internal.postgres.servers.settings import text
+from outlast._internal.systems.pg_auto_failover import settings
+from outlast._internal.systems.pg_auto_failover.section import (
+    KEEPER_DEFAULTS,
+    MONITOR_DEFAULTS,
+    PG_AUTO_FAILOVER,
+)
 
 _DEFAULTS: Final = {
     "node_considered_unhealthy_timeout": MONITOR_DEFAULTS["node_considered_unhealthy_timeout"],

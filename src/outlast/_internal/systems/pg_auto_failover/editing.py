@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from outlast.plugins.pg_auto_failover import settings
-from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS
-from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, untested
+from outlast._internal.postgres.editing.editor import ConfigEditor, SettingsChange, untested
+from outlast._internal.systems.pg_auto_failover import settings
+from outlast._internal.systems.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS
 
 
 class AutoctlEditor(ConfigEditor):

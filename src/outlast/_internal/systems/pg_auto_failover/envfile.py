@@ -24,14 +24,18 @@ from pathlib import Path
 
 from pydantic import TypeAdapter, ValidationError
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.document import read_text
-from outlast.config.fields import RoleName
-from outlast.config.formats.env import parse_env
-from outlast.config.formats.templates import placeholder_in, unfilled
-from outlast.errors import ConfigError
-from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS, PG_AUTO_FAILOVER
-from outlast.plugins.postgres.section import DATASET, POSTGRESQL
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.document import read_text
+from outlast._internal.base.config.fields import RoleName
+from outlast._internal.base.config.formats.env import parse_env
+from outlast._internal.base.config.formats.templates import placeholder_in, unfilled
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.postgres.section import DATASET, POSTGRESQL
+from outlast._internal.systems.pg_auto_failover.section import (
+    KEEPER_DEFAULTS,
+    MONITOR_DEFAULTS,
+    PG_AUTO_FAILOVER,
+)
 
 _KEYS = ("LOAD_SCHEMA", "LOAD_TEST_DATA", "APP_USER", "APP_PASSWORD", "POSTGRES_PASSWORD", "PG_HBA_CIDR")
 _AUTOCTL = {f"PG_AUTOCTL_{name.upper()}": name for name in (*MONITOR_DEFAULTS, *KEEPER_DEFAULTS)}

@@ -11,10 +11,10 @@ from typing import Final
 
 import psycopg
 
-from outlast.plugins.monitoring.exporter._sql_probe import SqlProbe
-from outlast.plugins.monitoring.exporter.config import ExporterConfig
-from outlast.plugins.monitoring.exporter.probes import ManagerMetric, SystemProbes
-from outlast.plugins.monitoring.exporter.state import ManagerSample
+from outlast._internal.monitoring.exporter.config import ExporterConfig
+from outlast._internal.monitoring.exporter.probes import ManagerMetric, SystemProbes
+from outlast._internal.monitoring.exporter.sql_probe import SqlProbe
+from outlast._internal.monitoring.exporter.state import ManagerSample
 
 STATE_CODES: Final[Mapping[str, int]] = {
     name: code

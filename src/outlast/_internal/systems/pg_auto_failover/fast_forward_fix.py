@@ -21,10 +21,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.hosts.base import Host
-from outlast.plugins.pg_auto_failover import settings
-from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.hosts.base import Host
+from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.systems.pg_auto_failover import settings
 
 FOLDER: Final = "pg-bin"
 """The directory on each host that holds the wrappers.

@@ -7,19 +7,19 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.errors import ClusterError, UnavailableError
-from outlast.hosts import certificates
-from outlast.hosts.base import Completed, Host, Program
-from outlast.plugins.pg_auto_failover import fast_forward_fix, settings
-from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS
-from outlast.plugins.postgres.builds.chosen import postgres_origin
-from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, installed
-from outlast.plugins.postgres.builds.packages import postgres_package_hint
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID, SUPERUSER
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.systems.builds import program_of
-from outlast.systems.credentials import PASSFILE
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.lab.hosts import certificates
+from outlast._internal.lab.hosts.base import Completed, Host, Program
+from outlast._internal.lab.interfaces.builds import program_of
+from outlast._internal.lab.interfaces.credentials import PASSFILE
+from outlast._internal.postgres.builds.chosen import postgres_origin
+from outlast._internal.postgres.builds.install import Origin, PostgresInstall, installed
+from outlast._internal.postgres.builds.packages import postgres_package_hint
+from outlast._internal.postgres.servers.seed import POSTGRES_UID, SUPERUSER
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.systems.pg_auto_failover import fast_forward_fix, settings
+from outlast._internal.systems.pg_auto_failover.section import KEEPER_DEFAULTS
 
 PROCESS: Final = "pg_autoctl"
 LOG: Final = "log/pg_autoctl.log"

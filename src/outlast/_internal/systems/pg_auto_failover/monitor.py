@@ -10,13 +10,13 @@ from typing import Final
 
 import psycopg
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import ClusterError
-from outlast.hosts.base import Lab
-from outlast.plugins.pg_auto_failover import settings
-from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE
-from outlast.plugins.postgres.servers import views
-from outlast.systems.credentials import Credentials
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.postgres.servers import views
+from outlast._internal.systems.pg_auto_failover import settings
+from outlast._internal.systems.pg_auto_failover.section import MONITOR_DATABASE
 
 _STATE: Final = """
 SELECT nodename, nodeid, reportedstate::text, goalstate::text, health, reportedtli, reportedlsn::text,

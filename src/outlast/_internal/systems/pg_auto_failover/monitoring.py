@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
-from outlast.plugins.monitoring.system_monitoring import SystemMonitoring
-from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE
-from outlast.plugins.pg_auto_failover.settings import MONITOR_USER, monitor
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.monitoring.exporter.config import ExporterConfig, ExporterTarget
+from outlast._internal.monitoring.system_monitoring import SystemMonitoring
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.systems.pg_auto_failover.section import MONITOR_DATABASE
+from outlast._internal.systems.pg_auto_failover.settings import MONITOR_USER, monitor
 
 
 def _with_monitor(spec: ClusterSpec, config: ExporterConfig) -> ExporterConfig:

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.fields import Parameter
-from outlast.config.sections import ClusterSection
+from outlast._internal.base.config.fields import Parameter
+from outlast._internal.base.config.sections import ClusterSection
 
 MONITOR_DATABASE: Final = "pg_auto_failover"
 """The database in which the monitor stores its state."""

@@ -11,19 +11,19 @@ from typing import Final
 
 import psycopg
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.hosts.base import Host, Lab
-from outlast.plugins.pg_auto_failover import keeper, settings
-from outlast.plugins.pg_auto_failover.monitor import OUT, WRITES, Monitor, MonitorRow
-from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers import server
-from outlast.plugins.postgres.servers.operations import OperableServers
-from outlast.plugins.postgres.servers.server_group import POSTGRES
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.systems.base import ClusterView, NodeView, OutageModel, Role
-from outlast.systems.credentials import Credentials
-from outlast.systems.probes import leadership_trouble
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.lab.hosts.base import Host, Lab
+from outlast._internal.lab.interfaces.base import ClusterView, NodeView, OutageModel, Role
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.probes import leadership_trouble
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers import server
+from outlast._internal.postgres.servers.operations import OperableServers
+from outlast._internal.postgres.servers.server_group import POSTGRES
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.systems.pg_auto_failover import keeper, settings
+from outlast._internal.systems.pg_auto_failover.monitor import OUT, WRITES, Monitor, MonitorRow
+from outlast._internal.systems.pg_auto_failover.section import MONITOR_DATABASE
 
 STOP_TIMEOUT_S: Final = 60.0
 

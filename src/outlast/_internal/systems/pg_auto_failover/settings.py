@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
-from outlast.plugins.pg_auto_failover.section import (
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast._internal.lab.interfaces.base import OutageModel
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers.server import NODE_SETTING, quote
+from outlast._internal.postgres.servers.settings import server_parameters, text, tls_parameters, tls_rules
+from outlast._internal.systems.pg_auto_failover.section import (
     KEEPER_DEFAULTS,
     MONITOR_DATABASE,
     MONITOR_DEFAULTS,
     PG_AUTO_FAILOVER,
 )
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers.server import NODE_SETTING, quote
-from outlast.plugins.postgres.servers.settings import server_parameters, text, tls_parameters, tls_rules
-from outlast.systems.base import OutageModel
 
 FORMATION: Final = "default"
 GROUP: Final = 0

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.experiments.suites.suite import SuiteCheck
-from outlast.plugins.postgres.suites import healthcare_checks
+from outlast._internal.experiments.suites.suite import SuiteCheck
+from outlast._internal.postgres.suites import healthcare_checks
 
 CHECKS: Final = tuple(
     SuiteCheck(name, title, run, ("has-servers", "has-primary"))

@@ -16,30 +16,30 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
-from outlast.errors import UnavailableError
-from outlast.hosts.agent import exit_watch
-from outlast.hosts.base import Lab
-from outlast.plugins.pg_auto_failover import keeper, settings
-from outlast.plugins.pg_auto_failover.cluster import PgAutoFailoverCluster
-from outlast.plugins.pg_auto_failover.section import PG_AUTO_FAILOVER
-from outlast.plugins.pg_auto_failover.tuning import KNOB
-from outlast.plugins.pg_auto_failover.weaknesses import WEAKNESSES
-from outlast.plugins.postgres.builds.chosen import postgres_origin
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.plugins.postgres.servers.bootstrap import identifier, literal, make_data, password, the_seed
-from outlast.plugins.postgres.servers.parameter_check import refused_parameters
-from outlast.plugins.postgres.servers.seed import SUPERUSER, copy_seed, run_single_user
-from outlast.plugins.postgres.servers.server import PostgresServer, postmaster_pids
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR
-from outlast.plugins.postgres.system import PostgresSystem, ProgramDefaults
-from outlast.systems import credentials
-from outlast.systems.base import Progress, Role
-from outlast.systems.builds import printed_version, program_of
-from outlast.systems.on_demand import on_demand
-from outlast.systems.service import SystemService
-from outlast.systems.system import publish
-from outlast.systems.wait import wait_for_with_logs
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.hosts.agent import exit_watch
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces import credentials
+from outlast._internal.lab.interfaces.base import Progress, Role
+from outlast._internal.lab.interfaces.builds import printed_version, program_of
+from outlast._internal.lab.interfaces.on_demand import on_demand
+from outlast._internal.lab.interfaces.service import SystemService
+from outlast._internal.lab.interfaces.system import publish
+from outlast._internal.lab.interfaces.wait import wait_for_with_logs
+from outlast._internal.postgres.builds.chosen import postgres_origin
+from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.postgres.servers.bootstrap import identifier, literal, make_data, password, the_seed
+from outlast._internal.postgres.servers.parameter_check import refused_parameters
+from outlast._internal.postgres.servers.seed import SUPERUSER, copy_seed, run_single_user
+from outlast._internal.postgres.servers.server import PostgresServer, postmaster_pids
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT, REPLICATOR
+from outlast._internal.postgres.system import PostgresSystem, ProgramDefaults
+from outlast._internal.systems.pg_auto_failover import keeper, settings
+from outlast._internal.systems.pg_auto_failover.cluster import PgAutoFailoverCluster
+from outlast._internal.systems.pg_auto_failover.section import PG_AUTO_FAILOVER
+from outlast._internal.systems.pg_auto_failover.tuning import KNOB
+from outlast._internal.systems.pg_auto_failover.weaknesses import WEAKNESSES
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +83,7 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
 
     def _unrepaired(self, spec: ClusterSpec) -> ClusterSpec:
         # imported here because only assessments need it
-        from outlast.plugins.postgres.remedies import with_settings
+        from outlast._internal.postgres.remedies import with_settings
 
         stated = PG_AUTO_FAILOVER.of(spec).get("mend_fast_forward", 0)
         return with_settings(spec, {"pg_auto_failover.mend_fast_forward": stated})

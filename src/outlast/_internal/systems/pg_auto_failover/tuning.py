@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.pg_auto_failover import settings
-from outlast.systems.tuning import Knob
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.interfaces.tuning import Knob
+from outlast._internal.systems.pg_auto_failover import settings
 
 
 def _rule(spec: ClusterSpec) -> tuple[float, float]:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.plugins.postgres.weaknesses import SERVER_WEAKNESSES
-from outlast.systems.weaknesses import Expected, Weakness
+from outlast._internal.lab.interfaces.weaknesses import Expected, Weakness
+from outlast._internal.postgres.weaknesses import SERVER_WEAKNESSES
 
 WEAKNESSES: Final = (
     *SERVER_WEAKNESSES,

@@ -4,7 +4,7 @@ Clients connect to Pgpool-II, which forwards their queries to the servers. Its f
 PostgreSQL through an agent on each node. In this package, a "balancer" is one Pgpool-II instance.
 """
 
-from outlast.registry import MachineProgram, Plugin
+from outlast._internal.base.registry import MachineProgram, Plugin
 
 PLUGIN = Plugin(
     systems={"pgpool": ".system:SYSTEM"},

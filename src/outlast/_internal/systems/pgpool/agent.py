@@ -18,17 +18,17 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.clock import timestamp
-from outlast.errors import ClusterError
-from outlast.hosts.runtimes import host_here
-from outlast.plugins.pgpool import agent_protocol, lease
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.plugins.postgres.servers import standby_server
-from outlast.plugins.postgres.servers.server import PostgresServer
-from outlast.plugins.postgres.servers.standby_server import ServerConfig
-from outlast.plugins.postgres.servers.views import HELD_LSN, IS_STANDBY
-from outlast.plugins.streaming.promotion import HELD_TIMELINE
-from outlast.systems import maintenance, operator_log
+from outlast._internal.base.clock import timestamp
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.hosts.runtimes import host_here
+from outlast._internal.lab.interfaces import maintenance, operator_log
+from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.postgres.servers import standby_server
+from outlast._internal.postgres.servers.server import PostgresServer
+from outlast._internal.postgres.servers.standby_server import ServerConfig
+from outlast._internal.postgres.servers.views import HELD_LSN, IS_STANDBY
+from outlast._internal.systems.pgpool import agent_protocol, lease
+from outlast._internal.systems.streaming.promotion import HELD_TIMELINE
 
 CONFIG: Final = "agent.json"
 PROCESS: Final = "agent"

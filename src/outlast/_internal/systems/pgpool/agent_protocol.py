@@ -16,8 +16,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.errors import OutlastError
-from outlast.hosts import certificates
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.lab.hosts import certificates
 
 CONFIG: Final = "failover.json"
 """A file on each database and Pgpool-II host, with the shared token, the nodes and the peers' addresses."""

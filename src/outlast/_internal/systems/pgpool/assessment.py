@@ -10,14 +10,14 @@ import math
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.config.drill import WATCHDOG_LEADER
-from outlast.history.assessment import FindingKind, UntestedItem
-from outlast.plugins.pgpool import settings
-from outlast.plugins.pgpool.section import PGPOOL
-from outlast.plugins.pgpool.settings import stated_number
-from outlast.plugins.postgres.failures import START_S, FailureCatalog, step
-from outlast.plugins.postgres.remedies import RemedyCatalog
-from outlast.systems.assessment import FailureMode, Remedy
+from outlast._internal.base.config.drill import WATCHDOG_LEADER
+from outlast._internal.lab.interfaces.assessment import FailureMode, Remedy
+from outlast._internal.postgres.failures.standard import START_S, FailureCatalog, step
+from outlast._internal.postgres.remedies import RemedyCatalog
+from outlast._internal.results.history.assessment import FindingKind, UntestedItem
+from outlast._internal.systems.pgpool import settings
+from outlast._internal.systems.pgpool.section import PGPOOL
+from outlast._internal.systems.pgpool.settings import stated_number
 
 LEASE_S: Final = 5
 _WITHIN_ONE_VOTE: Final = settings.HealthCheckPace(2, 2, 2, 1)

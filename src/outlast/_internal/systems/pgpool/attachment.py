@@ -5,8 +5,8 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable, Mapping
 
-from outlast.hosts.base import Host
-from outlast.plugins.pgpool.command import STATUS
+from outlast._internal.lab.hosts.base import Host
+from outlast._internal.systems.pgpool.command import STATUS
 
 
 def attached_nodes(balancers: Iterable[Host], numbers: Mapping[str, int]) -> dict[str, bool]:

@@ -13,15 +13,15 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ClusterError
-from outlast.files import last_lines
-from outlast.hosts.base import Host, Program
-from outlast.plugins.pgpool import agent_protocol, settings
-from outlast.plugins.pgpool.command import STATUS
-from outlast.plugins.pgpool.pcp import Pcp, PcpError
-from outlast.plugins.postgres.servers import server
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.systems.wait import wait_for
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.files import last_lines
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.servers import server
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
+from outlast._internal.systems.pgpool import agent_protocol, settings
+from outlast._internal.systems.pgpool.command import STATUS
+from outlast._internal.systems.pgpool.pcp import Pcp, PcpError
 
 PROCESS: Final = "pgpool"
 READY_TIMEOUT_S: Final = 30.0

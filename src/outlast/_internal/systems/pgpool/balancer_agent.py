@@ -19,8 +19,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.plugins.pgpool import agent_protocol, lease, virtual_address
-from outlast.plugins.streaming.leadership import Leadership, Record
+from outlast._internal.systems.pgpool import agent_protocol, lease, virtual_address
+from outlast._internal.systems.streaming.leadership import Leadership, Record
 
 ANSWER_TIMEOUT_S: Final = 2.0
 CATCH_UP_S: Final = 1.0

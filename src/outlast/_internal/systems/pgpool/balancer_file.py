@@ -13,10 +13,10 @@ from pathlib import Path as FilePath
 from pydantic import Field
 from pydantic.dataclasses import dataclass
 
-from outlast.config.addressing import check_address
-from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
-from outlast.config.document import Document, read_document
-from outlast.config.fields import (
+from outlast._internal.base.config.addressing import check_address
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast._internal.base.config.document import Document, read_document
+from outlast._internal.base.config.fields import (
     STRICT,
     HostAddress,
     Name,
@@ -28,10 +28,10 @@ from outlast.config.fields import (
     Switch,
     problem,
 )
-from outlast.config.formats.base import Path
-from outlast.config.validate import validate
-from outlast.plugins.pgpool.section import PGPOOL
-from outlast.plugins.postgres.section import DATASET, POSTGRESQL, PostgresqlSpec
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.validate import validate
+from outlast._internal.postgres.section import DATASET, POSTGRESQL, PostgresqlSpec
+from outlast._internal.systems.pgpool.section import PGPOOL
 
 BALANCERS_MAX = 16
 REPLICAS_MAX = 16

@@ -13,16 +13,16 @@ import contextlib
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
-from outlast.errors import OutlastError
-from outlast.hosts.base import Host, Lab
-from outlast.plugins.pgpool import settings
-from outlast.plugins.pgpool.balancer import PROCESS, BalancerProcess
-from outlast.plugins.pgpool.pcp import NodeInfo, Pcp, WatchdogInfo
-from outlast.plugins.pgpool.section import PGPOOL
-from outlast.systems.builds import program_of
-from outlast.systems.credentials import Credentials
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.lab.hosts.base import Host, Lab
+from outlast._internal.lab.interfaces.builds import program_of
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.systems.pgpool import settings
+from outlast._internal.systems.pgpool.balancer import PROCESS, BalancerProcess
+from outlast._internal.systems.pgpool.pcp import NodeInfo, Pcp, WatchdogInfo
+from outlast._internal.systems.pgpool.section import PGPOOL
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,5 +1,5 @@
 # Rules that identify the cause of a failure from the logs of Pgpool-II and its failover command. The format is in
-# checkers/causes/rules.py.
+# results/checkers/causes/rules.py.
 # Source of the messages: Pgpool-II, health_check.c, pgpool_main.c and pool_internal_comms.c.
 # Patterns for the failover command's log also accept the wording in runs stored by earlier releases.
 changes:

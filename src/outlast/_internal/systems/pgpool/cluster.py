@@ -7,16 +7,16 @@ import contextlib
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.errors import ClusterError
-from outlast.files import last_lines
-from outlast.plugins.pgpool import command, settings
-from outlast.plugins.pgpool.pcp import PcpError
-from outlast.plugins.pgpool.section import PGPOOL
-from outlast.plugins.pgpool.servers import ATTACH_TIMEOUT_S, BalancedServers
-from outlast.plugins.postgres.section import with_parameters
-from outlast.plugins.streaming import settings as servers
-from outlast.systems.wait import wait_for
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.files import last_lines
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.section import with_parameters
+from outlast._internal.systems.pgpool import command, settings
+from outlast._internal.systems.pgpool.pcp import PcpError
+from outlast._internal.systems.pgpool.section import PGPOOL
+from outlast._internal.systems.pgpool.servers import ATTACH_TIMEOUT_S, BalancedServers
+from outlast._internal.systems.streaming import settings as servers
 
 MOVE_TIMEOUT_S: Final = 60.0
 

@@ -29,14 +29,19 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final, Literal
 
-from outlast.errors import ClusterError
-from outlast.plugins.pgpool import agent_protocol, lease, virtual_address
-from outlast.plugins.pgpool.agent_protocol import CommandError
-from outlast.plugins.pgpool.balancer_agent import exchange
-from outlast.plugins.streaming.leadership import Leadership, Record
-from outlast.plugins.streaming.promotion import Held, choose, needs_catch_up, synchronous_standby_names
-from outlast.systems import operator_log
-from outlast.units import parse_lsn
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.units import parse_lsn
+from outlast._internal.lab.interfaces import operator_log
+from outlast._internal.systems.pgpool import agent_protocol, lease, virtual_address
+from outlast._internal.systems.pgpool.agent_protocol import CommandError
+from outlast._internal.systems.pgpool.balancer_agent import exchange
+from outlast._internal.systems.streaming.leadership import Leadership, Record
+from outlast._internal.systems.streaming.promotion import (
+    Held,
+    choose,
+    needs_catch_up,
+    synchronous_standby_names,
+)
 
 TARGET: Final = "target"
 """A file that exists while Outlast requests a failover.

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.clusters.export_coverage import Coverage
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.compose.export.parts import (
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.clusters.export_coverage import Coverage
+from outlast._internal.monitoring.compose_export.parts import (
     CONFIG,
     ComposeExport,
     Parts,
@@ -15,9 +15,14 @@ from outlast.plugins.compose.export.parts import (
     script,
     server,
 )
-from outlast.plugins.pgpool import releases, settings
-from outlast.plugins.pgpool.export import FAILOVER_SCRIPT, config_coverage, failover_command, pgpool_conf
-from outlast.plugins.streaming import compose as streaming
+from outlast._internal.systems.pgpool import releases, settings
+from outlast._internal.systems.pgpool.export import (
+    FAILOVER_SCRIPT,
+    config_coverage,
+    failover_command,
+    pgpool_conf,
+)
+from outlast._internal.systems.streaming import compose as streaming
 
 PCP_PASSWORD: Final = {settings.PCP_USER: "PCP_PASSWORD"}
 

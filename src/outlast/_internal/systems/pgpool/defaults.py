@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.pgpool import section, settings
-from outlast.plugins.streaming import defaults as servers
-from outlast.systems.defaults import DefaultsTable, RenderedSettings, assignments
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.interfaces.defaults import DefaultsTable, RenderedSettings, assignments
+from outlast._internal.systems.pgpool import section, settings
+from outlast._internal.systems.streaming import defaults as servers
 
 _FAILOVER: Final = {
     "health_check_period": "0",

@@ -6,13 +6,13 @@ from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import Any, Final
 
-from outlast.plugins._deployment.formats.settings import Edit
-from outlast.plugins._deployment.model.pgpool import PgpoolInstance
-from outlast.plugins.pgpool.editing import PgpoolEditor
-from outlast.plugins.pgpool.settings import LEASE, SERVICE
-from outlast.plugins.postgres._deployed.cluster import DeployedCluster
-from outlast.plugins.postgres._deployed.editor import DeployedEditor
-from outlast.plugins.postgres.editing.editor import SettingsChange
+from outlast._internal.deployment.formats.settings import Edit
+from outlast._internal.deployment.model.pgpool import PgpoolInstance
+from outlast._internal.postgres.deployed.cluster import DeployedCluster
+from outlast._internal.postgres.deployed.editor import DeployedEditor
+from outlast._internal.postgres.editing.editor import SettingsChange
+from outlast._internal.systems.pgpool.editing import PgpoolEditor
+from outlast._internal.systems.pgpool.settings import LEASE, SERVICE
 
 _PERIOD: Final = "health_check_period"
 _HEALTH_CHECK: Final = (

@@ -4,10 +4,15 @@ from __future__ import annotations
 
 import re
 
-from outlast.plugins.attached.live_configuration import LiveConfiguration
-from outlast.plugins.attached.managers import Discovered, ListedMember, ManagerAccess, ManagerAttachment
-from outlast.plugins.postgres.servers.remote_probe import LOOK_TIMEOUT_S
-from outlast.plugins.postgres.servers.views import Connection, fetch_within
+from outlast._internal.places.attached.live_configuration import LiveConfiguration
+from outlast._internal.places.attached.managers import (
+    Discovered,
+    ListedMember,
+    ManagerAccess,
+    ManagerAttachment,
+)
+from outlast._internal.postgres.servers.remote_probe import LOOK_TIMEOUT_S
+from outlast._internal.postgres.servers.views import Connection, fetch_within
 
 
 class PgpoolAttachment(ManagerAttachment):

@@ -4,10 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from outlast.config.importers.base import Source
-from outlast.plugins.pgpool.settings import LEASE
-from outlast.plugins.postgres.editing.conf_text import with_assignments
-from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, conf_value, untested
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.postgres.editing.conf_text import with_assignments
+from outlast._internal.postgres.editing.editor import (
+    ConfigEditor,
+    SettingsChange,
+    Texts,
+    conf_value,
+    untested,
+)
+from outlast._internal.systems.pgpool.settings import LEASE
 
 
 def _activation(change: SettingsChange) -> str:

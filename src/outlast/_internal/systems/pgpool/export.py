@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.clusters.export_coverage import PRIORITIES, ROLES, TAGS, Coverage
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.errors import UnavailableError
-from outlast.plugins.compose.export.parts import script
-from outlast.plugins.pgpool import settings
-from outlast.plugins.pgpool.releases import Release, release_of, renamed
-from outlast.plugins.pgpool.section import PGPOOL
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.clusters.export_coverage import PRIORITIES, ROLES, TAGS, Coverage
+from outlast._internal.monitoring.compose_export.parts import script
+from outlast._internal.systems.pgpool import settings
+from outlast._internal.systems.pgpool.releases import Release, release_of, renamed
+from outlast._internal.systems.pgpool.section import PGPOOL
 
 _COMMANDS: Final = ("failover_command", "follow_primary_command")
 FAILOVER_SCRIPT: Final = "failover.sh"

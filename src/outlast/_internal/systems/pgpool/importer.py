@@ -9,18 +9,18 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.importers.assignments import Assignment
-from outlast.config.importers.base import Action, At, Source, is_secret, shown
-from outlast.plugins._deployment.formats.hba import REPLICATION
-from outlast.plugins._deployment.releases import version_in
-from outlast.plugins.pgpool._backend_numbers import renumbered_name, renumbered_value
-from outlast.plugins.pgpool.defaults import PGPOOL
-from outlast.plugins.pgpool.refusals import BACKEND_FLAGS, refusals
-from outlast.plugins.postgres.importers._records import NeededLogin
-from outlast.plugins.postgres.importers.conf_file import read_conf
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.listed_nodes import ListedServer, listed_nodes
-from outlast.plugins.postgres.importers.postgres import take_version
+from outlast._internal.base.config.importers.assignments import Assignment
+from outlast._internal.base.config.importers.base import Action, At, Source, is_secret, shown
+from outlast._internal.deployment.formats.hba import REPLICATION
+from outlast._internal.deployment.releases import version_in
+from outlast._internal.systems.pgpool.backend_numbers import renumbered_name, renumbered_value
+from outlast._internal.systems.pgpool.defaults import PGPOOL
+from outlast._internal.systems.pgpool.refusals import BACKEND_FLAGS, refusals
+from outlast._internal.translate.conf_file import read_conf
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.listed_nodes import ListedServer, listed_nodes
+from outlast._internal.translate.postgres import take_version
+from outlast._internal.translate.records import NeededLogin
 
 _BACKEND: Final = re.compile(r"backend_(hostname|port|weight|flag|application_name|data_directory)(\d+)")
 _COMMANDS: Final = {

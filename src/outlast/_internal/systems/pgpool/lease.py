@@ -24,9 +24,9 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
 
-from outlast.files import write_atomic
-from outlast.plugins.pgpool import agent_protocol
-from outlast.plugins.streaming.leadership import Leadership
+from outlast._internal.base.files import write_atomic
+from outlast._internal.systems.pgpool import agent_protocol
+from outlast._internal.systems.streaming.leadership import Leadership
 
 RENEW_S: Final = 0.5
 ANSWER_TIMEOUT_S: Final = 1.0

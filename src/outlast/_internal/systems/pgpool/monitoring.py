@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
-from outlast.plugins.monitoring.system_monitoring import SystemMonitoring
-from outlast.plugins.pgpool.settings import MAIN_PORT, balancers
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.monitoring.exporter.config import ExporterConfig, ExporterTarget
+from outlast._internal.monitoring.system_monitoring import SystemMonitoring
+from outlast._internal.systems.pgpool.settings import MAIN_PORT, balancers
 
 
 def _with_balancer(spec: ClusterSpec, config: ExporterConfig) -> ExporterConfig:

@@ -11,11 +11,11 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.errors import ClusterError, HostError
-from outlast.hosts.base import Completed, Host, Program
-from outlast.plugins.pgpool.settings import PCP_PASSFILE, PCP_PORT, PCP_USER
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.systems.programs import program
+from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.lab.hosts.base import Completed, Host, Program
+from outlast._internal.lab.interfaces.programs import program
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
+from outlast._internal.systems.pgpool.settings import PCP_PASSFILE, PCP_PORT, PCP_USER
 
 CALL_TIMEOUT_S: Final = 10.0
 LONG_TIMEOUT_S: Final = 90.0

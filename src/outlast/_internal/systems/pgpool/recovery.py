@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.plugins.pgpool.settings import COMMAND
+from outlast._internal.systems.pgpool.settings import COMMAND
 
 DATABASE: Final = "template1"
 FUNCTIONS: Final = f"""

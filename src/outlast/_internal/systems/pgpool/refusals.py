@@ -9,11 +9,11 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from outlast.plugins.pgpool.settings import CONF, SERVICE, unknown
-from outlast.plugins.postgres.servers.server import quote
-from outlast.plugins.postgres.servers.settings import text
-from outlast.systems.programs import missing, program
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces.programs import missing, program
+from outlast._internal.postgres.servers.server import quote
+from outlast._internal.postgres.servers.settings import text
+from outlast._internal.systems.pgpool.settings import CONF, SERVICE, unknown
 
 ANSWER_TIMEOUT_S: Final = 5.0
 BACKEND_FLAGS: Final = ("ALLOW_TO_FAILOVER", "DISALLOW_TO_FAILOVER", "ALWAYS_PRIMARY")

@@ -10,11 +10,11 @@ from collections.abc import Mapping
 from functools import cache
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.plugins.pgpool.section import PGPOOL
-from outlast.systems.builds import program_of
-from outlast.systems.programs import self_description
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.interfaces.builds import program_of
+from outlast._internal.lab.interfaces.programs import self_description
+from outlast._internal.systems.pgpool.section import PGPOOL
 
 Release = tuple[int, int, int]
 

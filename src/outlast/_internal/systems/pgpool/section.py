@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.addressing import virtual_address
-from outlast.config.cluster import ClusterSpec
-from outlast.config.fields import Parameter
-from outlast.config.sections import ClusterSection
+from outlast._internal.base.config.addressing import virtual_address
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.fields import Parameter
+from outlast._internal.base.config.sections import ClusterSection
 
 PGPOOL: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSection(
     "pgpool", dict, "parameters to set in pgpool.conf", annotation=Mapping[str, Parameter]

@@ -9,32 +9,32 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import timestamp
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import ClusterError
-from outlast.hosts.base import Host, Lab, Program
-from outlast.plugins.pgpool import agent, agent_protocol, command, settings
-from outlast.plugins.pgpool.attachment import attached_nodes
-from outlast.plugins.pgpool.balancer import PROCESS
-from outlast.plugins.pgpool.balancers import Balancers
-from outlast.plugins.pgpool.pcp import NodeInfo
-from outlast.plugins.pgpool.rest import program as rest
-from outlast.plugins.pgpool.section import PGPOOL
-from outlast.plugins.postgres.servers import server
-from outlast.plugins.postgres.servers.dsn import multi_host_dsn
-from outlast.plugins.postgres.servers.route_health import answers_query
-from outlast.plugins.postgres.servers.server_group import POSTGRES
-from outlast.plugins.streaming import settings as servers
-from outlast.plugins.streaming.replication import START_TIMEOUT_S, ReplicationCluster
-from outlast.systems import maintenance, operator_log
-from outlast.systems.base import ClusterView, NodeView, Role, RouteView
-from outlast.systems.credentials import Credentials
-from outlast.systems.programs import program
-from outlast.systems.wait import wait_for
+from outlast._internal.base.clock import timestamp
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.hosts.base import Host, Lab, Program
+from outlast._internal.lab.interfaces import maintenance, operator_log
+from outlast._internal.lab.interfaces.base import ClusterView, NodeView, Role, RouteView
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.programs import program
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.servers import server
+from outlast._internal.postgres.servers.dsn import multi_host_dsn
+from outlast._internal.postgres.servers.route_health import answers_query
+from outlast._internal.postgres.servers.server_group import POSTGRES
+from outlast._internal.systems.pgpool import agent, agent_protocol, command, settings
+from outlast._internal.systems.pgpool.attachment import attached_nodes
+from outlast._internal.systems.pgpool.balancer import PROCESS
+from outlast._internal.systems.pgpool.balancers import Balancers
+from outlast._internal.systems.pgpool.pcp import NodeInfo
+from outlast._internal.systems.pgpool.rest import program as rest
+from outlast._internal.systems.pgpool.section import PGPOOL
+from outlast._internal.systems.streaming import settings as servers
+from outlast._internal.systems.streaming.replication import START_TIMEOUT_S, ReplicationCluster
 
 ATTACH_TIMEOUT_S: Final = 30.0
-NODE_AGENT: Final = "outlast.plugins.pgpool.agent"
-BALANCER_AGENT: Final = "outlast.plugins.pgpool.balancer_agent"
+NODE_AGENT: Final = "outlast._internal.systems.pgpool.agent"
+BALANCER_AGENT: Final = "outlast._internal.systems.pgpool.balancer_agent"
 
 
 class BalancedServers(ReplicationCluster):

@@ -10,19 +10,19 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, TypeGuard
 
-from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
-from outlast.errors import ConfigError
-from outlast.hosts import certificates
-from outlast.plugins._deployment.formats.conf_units import as_number
-from outlast.plugins.pgpool._backend_numbers import renumbered_name, renumbered_value
-from outlast.plugins.pgpool.releases import release_of, renamed
-from outlast.plugins.pgpool.section import PGPOOL
-from outlast.plugins.postgres.servers.seed import SUPERUSER
-from outlast.plugins.postgres.servers.server import SOCKET_DIR, quote
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, text
-from outlast.systems.base import OutageModel
-from outlast.systems.credentials import Credentials
-from outlast.systems.programs import missing, program
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.conf_units import as_number
+from outlast._internal.lab.hosts import certificates
+from outlast._internal.lab.interfaces.base import OutageModel
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.programs import missing, program
+from outlast._internal.postgres.servers.seed import SUPERUSER
+from outlast._internal.postgres.servers.server import SOCKET_DIR, quote
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT, text
+from outlast._internal.systems.pgpool.backend_numbers import renumbered_name, renumbered_value
+from outlast._internal.systems.pgpool.releases import release_of, renamed
+from outlast._internal.systems.pgpool.section import PGPOOL
 
 MAIN_PORT: Final = 9999
 PCP_PORT: Final = 9898
@@ -342,7 +342,7 @@ def command_script(folder: Path, *words: str) -> str:
 
     ``command.py`` receives the host's directory, then ``words``, and then the arguments that were passed to the script.
     """
-    argv = (sys.executable, "-m", "outlast.plugins.pgpool.command", str(folder), *words)
+    argv = (sys.executable, "-m", "outlast._internal.systems.pgpool.command", str(folder), *words)
     return f'#!/bin/sh\nexec {shlex.join(argv)} "$@"\n'
 
 

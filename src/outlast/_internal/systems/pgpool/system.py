@@ -7,35 +7,35 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
-from outlast.errors import UnavailableError
-from outlast.hosts.base import Host, Lab
-from outlast.plugins.pgpool import lease, recovery, settings
-from outlast.plugins.pgpool.balancers import entrance
-from outlast.plugins.pgpool.cluster import PgpoolCluster
-from outlast.plugins.pgpool.refusals import refusals
-from outlast.plugins.pgpool.releases import broken_life_check
-from outlast.plugins.pgpool.rest import program as rest
-from outlast.plugins.pgpool.section import PGPOOL
-from outlast.plugins.pgpool.servers import BALANCER_AGENT, NODE_AGENT
-from outlast.plugins.pgpool.tuning import KNOB
-from outlast.plugins.postgres.servers.parameter_check import refused_parameters
-from outlast.plugins.postgres.servers.settings import text
-from outlast.plugins.postgres.system import PostgresSystem, ProgramDefaults
-from outlast.plugins.streaming.cluster import StreamingCluster
-from outlast.plugins.streaming.replication import ReplicationCluster
-from outlast.plugins.streaming.system import StreamingSystem, start_servers, users
-from outlast.systems import credentials, http
-from outlast.systems._startup import SkippedStep
-from outlast.systems.base import Progress, Role
-from outlast.systems.builds import printed_version
-from outlast.systems.on_demand import on_demand
-from outlast.systems.programs import missing
-from outlast.systems.service import SystemService
-from outlast.systems.system import publish
-from outlast.systems.wait import wait_for_with_logs, wait_until_ready
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.base import Host, Lab
+from outlast._internal.lab.interfaces import credentials, http
+from outlast._internal.lab.interfaces.base import Progress, Role
+from outlast._internal.lab.interfaces.builds import printed_version
+from outlast._internal.lab.interfaces.on_demand import on_demand
+from outlast._internal.lab.interfaces.programs import missing
+from outlast._internal.lab.interfaces.service import SystemService
+from outlast._internal.lab.interfaces.startup import SkippedStep
+from outlast._internal.lab.interfaces.system import publish
+from outlast._internal.lab.interfaces.wait import wait_for_with_logs, wait_until_ready
+from outlast._internal.postgres.servers.parameter_check import refused_parameters
+from outlast._internal.postgres.servers.settings import text
+from outlast._internal.postgres.system import PostgresSystem, ProgramDefaults
+from outlast._internal.systems.pgpool import lease, recovery, settings
+from outlast._internal.systems.pgpool.balancers import entrance
+from outlast._internal.systems.pgpool.cluster import PgpoolCluster
+from outlast._internal.systems.pgpool.refusals import refusals
+from outlast._internal.systems.pgpool.releases import broken_life_check
+from outlast._internal.systems.pgpool.rest import program as rest
+from outlast._internal.systems.pgpool.section import PGPOOL
+from outlast._internal.systems.pgpool.servers import BALANCER_AGENT, NODE_AGENT
+from outlast._internal.systems.pgpool.tuning import KNOB
+from outlast._internal.systems.streaming.cluster import StreamingCluster
+from outlast._internal.systems.streaming.replication import ReplicationCluster
+from outlast._internal.systems.streaming.system import StreamingSystem, start_servers, users
 
 WHOLE_TIMEOUT_S: Final = 90.0
 REST_TIMEOUT_S: Final = 30.0
@@ -60,7 +60,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
     rendered_programs = on_demand(".defaults:rendered")
     failure_catalog = on_demand(".assessment:PgpoolFailures")
     remedy_catalog = on_demand(".assessment:PgpoolRemedies")
-    _deployed_cluster = on_demand("._deployed:DeployedPgpool")
+    _deployed_cluster = on_demand(".deployed:DeployedPgpool")
     config_files = on_demand(".export:config_files")
     config_coverage = on_demand(".export:config_coverage")
     compose = on_demand(".compose:EXPORT")

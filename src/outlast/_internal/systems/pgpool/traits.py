@@ -5,14 +5,16 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from outlast.plugins.postgres.traits import SERVER_TRAITS
+from outlast._internal.postgres.traits import SERVER_TRAITS
 
 if TYPE_CHECKING:
-    from outlast.config.cluster import ClusterSpec
+    from outlast._internal.base.config.cluster import ClusterSpec
 
 
 def _virtual_address(spec: ClusterSpec) -> str | None:
-    from outlast.plugins.pgpool.section import delegate_ip  # imported lazily: the module imports pydantic
+    from outlast._internal.systems.pgpool.section import (
+        delegate_ip,  # imported lazily: the module imports pydantic
+    )
 
     return delegate_ip(spec)
 

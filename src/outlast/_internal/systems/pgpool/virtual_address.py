@@ -10,7 +10,7 @@ import time
 from ipaddress import IPv4Address, IPv4Interface
 from typing import Final
 
-from outlast.net.rtnetlink import RtNetlink
+from outlast._internal.lab.net.rtnetlink import RtNetlink
 
 DEVICE: Final = "eth0"
 PING_TIMEOUT_S: Final = 1.0

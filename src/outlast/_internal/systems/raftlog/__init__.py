@@ -1,6 +1,6 @@
 """raftlog, the Raft-replicated log, as a system under test. Each host of a lab runs ``python -m raftlog``."""
 
-from outlast.registry import Plugin
+from outlast._internal.base.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"raftlog": ".system:SYSTEM"},

@@ -12,11 +12,11 @@ import contextlib
 import json
 from typing import Final
 
-from outlast.history.op import Outcome
-from outlast.systems.http import HttpConnection
-from outlast.workloads.base import Invocation
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import ClientFactory, Reply, addresses_of
+from outlast._internal.drill.workloads.base import Invocation
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.protocol_client import ClientFactory, Reply, addresses_of
+from outlast._internal.lab.interfaces.http import HttpConnection
+from outlast._internal.results.history.op import Outcome
 
 ASK_TIMEOUT_S: Final = 0.7
 _NOT_DONE: Final = (421, 429, 413)

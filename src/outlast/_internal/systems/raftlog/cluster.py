@@ -6,17 +6,17 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any, ClassVar, Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.errors import ClusterError
-from outlast.history.history import NodeContent
-from outlast.hosts.base import Lab, Program
-from outlast.plugins.raftlog import settings
-from outlast.systems import http
-from outlast.systems._configuration import spawn_recorded
-from outlast.systems.base import RouteView
-from outlast.systems.consensus import ConsensusCluster
-from outlast.systems.credentials import Credentials
-from outlast.systems.members import LOOK_TIMEOUT_S, MemberLook
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.hosts.base import Lab, Program
+from outlast._internal.lab.interfaces import http
+from outlast._internal.lab.interfaces.base import RouteView
+from outlast._internal.lab.interfaces.configuration import spawn_recorded
+from outlast._internal.lab.interfaces.consensus import ConsensusCluster
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.members import LOOK_TIMEOUT_S, MemberLook
+from outlast._internal.results.history.history import NodeContent
+from outlast._internal.systems.raftlog import settings
 
 ENTRY: Final = "raftlog.cli:main"
 KEY_TIMEOUT_S: Final = 12.0

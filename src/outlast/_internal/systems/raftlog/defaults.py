@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.raftlog import settings
-from outlast.systems.defaults import DefaultsTable, RenderedSettings, assignments
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.interfaces.defaults import DefaultsTable, RenderedSettings, assignments
+from outlast._internal.systems.raftlog import settings
 
 RAFTLOG: Final = DefaultsTable(
     "raftlog",

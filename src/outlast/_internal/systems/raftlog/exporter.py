@@ -6,10 +6,10 @@ import asyncio
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.plugins.monitoring.exporter.config import ExporterTarget
-from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S, SystemProbes
-from outlast.plugins.monitoring.exporter.state import MemberSample, StoreSample
-from outlast.systems import http
+from outlast._internal.lab.interfaces import http
+from outlast._internal.monitoring.exporter.config import ExporterTarget
+from outlast._internal.monitoring.exporter.probes import LOOK_TIMEOUT_S, SystemProbes
+from outlast._internal.monitoring.exporter.state import MemberSample, StoreSample
 
 
 async def look_at_raftlog(members: Sequence[ExporterTarget]) -> StoreSample:

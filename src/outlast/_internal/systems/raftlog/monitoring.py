@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
-from outlast.plugins.monitoring.prometheus import ScrapeJob
-from outlast.plugins.monitoring.system_monitoring import SystemMonitoring
-from outlast.plugins.raftlog.settings import ADMIN_PORT
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.monitoring.exporter.config import ExporterConfig, ExporterTarget
+from outlast._internal.monitoring.prometheus import ScrapeJob
+from outlast._internal.monitoring.system_monitoring import SystemMonitoring
+from outlast._internal.systems.raftlog.settings import ADMIN_PORT
 
 
 def _jobs(spec: ClusterSpec) -> list[ScrapeJob]:

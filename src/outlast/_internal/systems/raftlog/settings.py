@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.systems.base import OutageModel
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.lab.interfaces.base import OutageModel
 
 KAFKA_PORT: Final = 9092
 PUBLISHED_PORT: Final = 9093

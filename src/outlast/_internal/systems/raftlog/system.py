@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast import extras
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.raftlog import settings
-from outlast.plugins.raftlog.cluster import RaftlogCluster
-from outlast.systems.members import MemberSystem
-from outlast.systems.on_demand import on_demand
-from outlast.systems.system import no_tls
+from outlast._internal.base import extras
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.interfaces.members import MemberSystem
+from outlast._internal.lab.interfaces.on_demand import on_demand
+from outlast._internal.lab.interfaces.system import no_tls
+from outlast._internal.systems.raftlog import settings
+from outlast._internal.systems.raftlog.cluster import RaftlogCluster
 
 PRELOAD: Final = (
     "uvloop",

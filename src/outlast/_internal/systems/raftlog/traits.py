@@ -4,6 +4,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.traits import SystemTraits
+from outlast._internal.base.config.traits import SystemTraits
 
 TRAITS: Final = SystemTraits(node_prefix="raft-node", has_shards=True)

@@ -13,10 +13,10 @@ from dataclasses import replace
 
 from psycopg.conninfo import conninfo_to_dict
 
+from outlast._internal.systems.repmgr import settings
+from outlast._internal.systems.repmgr.conf_values import attempts_for_consensus
+from outlast._internal.systems.repmgr.section import REPMGR
 from outlast.plugins.postgres import sdk as pg
-from outlast.plugins.repmgr import settings
-from outlast.plugins.repmgr._conf_values import attempts_for_consensus
-from outlast.plugins.repmgr.section import REPMGR
 from outlast.sdk import ClusterSpec, FailureMode, FindingKind, Remedy, UntestedItem, to_document
 
 

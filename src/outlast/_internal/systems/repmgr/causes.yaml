@@ -1,4 +1,4 @@
-# Rules that identify the cause of a failure from repmgrd's log. The format is in checkers/causes/rules.py.
+# Rules that identify the cause of a failure from repmgrd's log. The format is in results/checkers/causes/rules.py.
 # Source of the messages: repmgr, repmgrd-physical.c.
 changes:
   failover-disabled: [failover]

@@ -20,9 +20,15 @@ from typing import Final
 import psycopg
 
 from outlast import sdk
+from outlast._internal.systems.repmgr import settings
+from outlast._internal.systems.repmgr.member import (
+    COMMAND_LOG,
+    DAEMON,
+    DAEMON_LOG,
+    START_TIMEOUT_S,
+    RepmgrMember,
+)
 from outlast.plugins.postgres import sdk as pg
-from outlast.plugins.repmgr import settings
-from outlast.plugins.repmgr.member import COMMAND_LOG, DAEMON, DAEMON_LOG, START_TIMEOUT_S, RepmgrMember
 
 OPERATOR_LOOK_S: Final = 1.0
 REACH_TIMEOUT_S: Final = 10.0

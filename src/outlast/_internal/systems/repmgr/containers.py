@@ -9,13 +9,13 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.plugins.compose.importer._roles import MANAGED, ContainerRole
-from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.readers import ContainerCluster
-from outlast.plugins.compose.importer.server_settings import take_server_settings
-from outlast.plugins.compose.importer.variables import Text
+from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.roles import MANAGED, ContainerRole
+from outlast._internal.deployment.compose.variables import Text
+from outlast._internal.systems.repmgr.importer import take_repmgr_conf
+from outlast._internal.translate.compose.readers import ContainerCluster
+from outlast._internal.translate.compose.server_settings import take_server_settings
 from outlast.plugins.postgres import sdk as pg
-from outlast.plugins.repmgr.importer import take_repmgr_conf
 from outlast.sdk import ConfigError, Source, shown
 
 BITNAMI_VARIABLES: Final = {

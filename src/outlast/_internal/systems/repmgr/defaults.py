@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from outlast._internal.systems.repmgr import section, settings
 from outlast.plugins.postgres import sdk as pg
-from outlast.plugins.repmgr import section, settings
 from outlast.sdk import ClusterSpec, DefaultsTable, RenderedSettings
 
 _CONNECTION: Final = {

@@ -6,14 +6,14 @@ from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import Any, Final
 
-from outlast.plugins._deployment.formats.settings import Edit
-from outlast.plugins._deployment.model.repmgr import RepmgrNode
-from outlast.plugins.postgres._deployed.cluster import DeployedCluster
-from outlast.plugins.postgres._deployed.editor import DeployedEditor
-from outlast.plugins.postgres.editing.editor import SettingsChange
-from outlast.plugins.repmgr._conf_values import common_settings
-from outlast.plugins.repmgr.editing import RepmgrEditor
-from outlast.plugins.repmgr.settings import CONNECTION_MAXIMA
+from outlast._internal.deployment.formats.settings import Edit
+from outlast._internal.deployment.model.repmgr import RepmgrNode
+from outlast._internal.postgres.deployed.cluster import DeployedCluster
+from outlast._internal.postgres.deployed.editor import DeployedEditor
+from outlast._internal.postgres.editing.editor import SettingsChange
+from outlast._internal.systems.repmgr.conf_values import common_settings
+from outlast._internal.systems.repmgr.editing import RepmgrEditor
+from outlast._internal.systems.repmgr.settings import CONNECTION_MAXIMA
 
 _TIMING: Final = ("monitor_interval_secs", "reconnect_attempts", "reconnect_interval")
 _FENCE_TIMING: Final = ("child_nodes_check_interval", "child_nodes_disconnect_timeout")

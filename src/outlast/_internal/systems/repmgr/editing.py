@@ -6,11 +6,11 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 
-from outlast.plugins.compose.editing import recreate_step, with_variables
+from outlast._internal.systems.repmgr.conf_values import FENCE_SETTING, common_settings, fence_command
+from outlast._internal.systems.repmgr.containers import BITNAMI_VARIABLES
+from outlast._internal.systems.repmgr.importer import RepmgrImporter
+from outlast._internal.translate.compose.editing import recreate_step, with_variables
 from outlast.plugins.postgres import sdk as pg
-from outlast.plugins.repmgr._conf_values import FENCE_SETTING, common_settings, fence_command
-from outlast.plugins.repmgr.containers import BITNAMI_VARIABLES
-from outlast.plugins.repmgr.importer import RepmgrImporter
 from outlast.sdk import ConfigError, Source
 
 _RESTART: Final = pg.untested(

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import Final
 
+from outlast._internal.translate import bitnami_values as bitnami
+from outlast._internal.translate.helm import CHART_DEFAULT, ChartImporter, Values, keys_of
+from outlast._internal.translate.kubernetes import flag, take_pods, whole_number
+from outlast._internal.translate.walk import Walk
 from outlast.plugins.postgres import sdk as pg
-from outlast.plugins.postgres.importers import bitnami_values as bitnami
-from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, ChartImporter, Values, keys_of
-from outlast.plugins.postgres.importers.kubernetes import flag, take_pods, whole_number
-from outlast.plugins.postgres.importers.walk import Walk
 from outlast.sdk import At
 
 _SERVERS: Final = "postgresql"

@@ -11,8 +11,8 @@ from typing import Final
 
 from pydantic import JsonValue
 
+from outlast._internal.systems.repmgr import settings
 from outlast.plugins.postgres import sdk as pg
-from outlast.plugins.repmgr import settings
 from outlast.sdk import Assignment, At, Source, shown
 
 _OF_NODE: Final = ("node_id", "node_name", "conninfo", "priority", "location", "failover")

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from outlast._internal.systems.repmgr.settings import CONF, DATABASE, ELECTION_S, FENCED, HOME, conninfo
 from outlast.plugins.postgres import sdk as pg
-from outlast.plugins.repmgr.settings import CONF, DATABASE, ELECTION_S, FENCED, HOME, conninfo
 from outlast.sdk import ClusterError, Program, exclusive_lock, wait_for
 
 DAEMON: Final = "repmgrd"

@@ -13,9 +13,9 @@ from typing import Any, Final
 from psycopg import ProgrammingError
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
+from outlast._internal.systems.repmgr.conf_values import fence_command
+from outlast._internal.systems.repmgr.section import REPMGR
 from outlast.plugins.postgres import sdk as pg
-from outlast.plugins.repmgr._conf_values import fence_command
-from outlast.plugins.repmgr.section import REPMGR
 from outlast.sdk import ClusterSpec, NodeSpec, OutageModel, ServiceSpec, UnavailableError, did_you_mean
 
 Member = NodeSpec | ServiceSpec

@@ -12,12 +12,12 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast import sdk
+from outlast._internal.systems.repmgr import settings
+from outlast._internal.systems.repmgr.cluster import RepmgrCluster
+from outlast._internal.systems.repmgr.member import RepmgrMember
+from outlast._internal.systems.repmgr.tuning import KNOB
+from outlast._internal.systems.repmgr.weaknesses import WEAKNESSES
 from outlast.plugins.postgres import sdk as pg
-from outlast.plugins.repmgr import settings
-from outlast.plugins.repmgr.cluster import RepmgrCluster
-from outlast.plugins.repmgr.member import RepmgrMember
-from outlast.plugins.repmgr.tuning import KNOB
-from outlast.plugins.repmgr.weaknesses import WEAKNESSES
 
 TIMEOUT_S: Final = 90.0
 
@@ -35,7 +35,7 @@ class RepmgrSystem(pg.PostgresSystem[RepmgrCluster]):
     failure_catalog = sdk.on_demand(".assessment:RepmgrFailures")
     remedy_catalog = sdk.on_demand(".assessment:RepmgrRemedies")
     replication_mode = sdk.on_demand(".assessment:replication_mode")
-    _deployed_cluster = sdk.on_demand("._deployed:DeployedRepmgr")
+    _deployed_cluster = sdk.on_demand(".deployed:DeployedRepmgr")
 
     def timing_settings(self, spec: sdk.ClusterSpec) -> Mapping[tuple[str, ...], str]:
         """Return how often repmgrd checks the primary, and how it retries."""

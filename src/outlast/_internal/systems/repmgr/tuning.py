@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.plugins.repmgr import settings
+from outlast._internal.systems.repmgr import settings
 from outlast.sdk import ClusterSpec, Knob
 
 

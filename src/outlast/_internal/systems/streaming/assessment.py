@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from outlast.history._lab_differences import SIMULATED_OPERATOR
-from outlast.history.assessment import FindingKind, UntestedItem
-from outlast.plugins.postgres.failures import FailureCatalog
-from outlast.plugins.postgres.remedies import RemedyCatalog
-from outlast.systems.assessment import FailureMode
+from outlast._internal.base.lab_differences import SIMULATED_OPERATOR
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.postgres.failures.standard import FailureCatalog
+from outlast._internal.postgres.remedies import RemedyCatalog
+from outlast._internal.results.history.assessment import FindingKind, UntestedItem
 
 
 class StreamingFailures(FailureCatalog):

@@ -1,5 +1,5 @@
 # Rules that identify the cause of a failure from the simulated operator's log. The format is in
-# checkers/causes/rules.py.
+# results/checkers/causes/rules.py.
 # The patterns also accept the wording in runs stored by earlier releases.
 rules:
   - id: operator-delay

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from outlast.config.cluster import ClusterSpec
-from outlast.hosts.base import Lab
-from outlast.plugins.streaming import failover, settings
-from outlast.plugins.streaming.operator import Operator
-from outlast.plugins.streaming.replication import ReplicationCluster
-from outlast.systems.base import Progress
-from outlast.systems.credentials import Credentials
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces.base import Progress
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.systems.streaming import failover, settings
+from outlast._internal.systems.streaming.operator import Operator
+from outlast._internal.systems.streaming.replication import ReplicationCluster
 
 
 class StreamingCluster(ReplicationCluster):

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.clusters.export_coverage import ROLES, Coverage
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.compose.export.parts import (
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.clusters.export_coverage import ROLES, Coverage
+from outlast._internal.monitoring.compose_export.parts import (
     CONFIG,
     SUPERUSER_PASSWORD,
     ComposeExport,
@@ -21,9 +21,14 @@ from outlast.plugins.compose.export.parts import (
     server_conf,
     server_coverage,
 )
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines, server_parameters
-from outlast.plugins.streaming.promotion import synchronous_standby_names
-from outlast.plugins.streaming.settings import eligible
+from outlast._internal.postgres.servers.settings import (
+    POSTGRES_PORT,
+    REPLICATOR,
+    hba_lines,
+    server_parameters,
+)
+from outlast._internal.systems.streaming.promotion import synchronous_standby_names
+from outlast._internal.systems.streaming.settings import eligible
 
 PASSWORDS: Final = {**SUPERUSER_PASSWORD, REPLICATOR: "REPLICATION_PASSWORD"}
 

@@ -10,16 +10,16 @@ import re
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from outlast.config.importers.base import At
-from outlast.plugins.compose.importer._roles import ContainerRole
-from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.long_form import as_mapping
-from outlast.plugins.compose.importer.purpose import SERVER, purpose_of
-from outlast.plugins.compose.importer.readers import CONTAINER_READERS, ContainerCluster
-from outlast.plugins.compose.importer.server_settings import take_server_settings
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.postgres import warn_of_one_server
+from outlast._internal.base.config.importers.base import At
+from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.long_form import as_mapping
+from outlast._internal.deployment.compose.purpose import SERVER, purpose_of
+from outlast._internal.deployment.compose.roles import ContainerRole
+from outlast._internal.translate.compose.readers import CONTAINER_READERS, ContainerCluster
+from outlast._internal.translate.compose.server_settings import take_server_settings
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.postgres import warn_of_one_server
 
 _COPY: Final = re.compile(r"pg_basebackup(?:\\\n|.)*|primary_conninfo.*")
 _MODE: Final = re.compile(r"\w*(?:REPLICATION_(?:MODE|ROLE)|PG_MODE|ROLE|NODE_TYPE)")

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.postgres.servers.defaults import rendered_node
-from outlast.plugins.streaming import settings
-from outlast.systems.defaults import RenderedSettings
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.lab.interfaces.defaults import RenderedSettings
+from outlast._internal.postgres.servers.defaults import rendered_node
+from outlast._internal.systems.streaming import settings
 
 
 def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:

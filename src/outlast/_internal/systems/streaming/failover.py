@@ -22,17 +22,17 @@ from typing import Final
 
 import psycopg
 
-from outlast.errors import ClusterError, HostError
-from outlast.plugins.postgres.servers import standby_server
-from outlast.plugins.postgres.servers.server_group import LOOK_TIMEOUT_S
-from outlast.plugins.postgres.servers.views import HELD_LSN
-from outlast.plugins.streaming import settings
-from outlast.plugins.streaming.leadership import Record
-from outlast.plugins.streaming.promotion import HELD_TIMELINE, Held, choose, needs_catch_up
-from outlast.plugins.streaming.replication import ReplicationCluster
-from outlast.systems.wait import accepted, wait_for
-from outlast.timeout_scaling import scaled
-from outlast.units import parse_lsn
+from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.units import parse_lsn
+from outlast._internal.lab.interfaces.wait import accepted, wait_for
+from outlast._internal.postgres.servers import standby_server
+from outlast._internal.postgres.servers.server_group import LOOK_TIMEOUT_S
+from outlast._internal.postgres.servers.views import HELD_LSN
+from outlast._internal.systems.streaming import settings
+from outlast._internal.systems.streaming.leadership import Record
+from outlast._internal.systems.streaming.promotion import HELD_TIMELINE, Held, choose, needs_catch_up
+from outlast._internal.systems.streaming.replication import ReplicationCluster
 
 FENCE_TIMEOUT_S: Final = 5.0
 PROMOTE_TIMEOUT_S: Final = 30.0

@@ -9,19 +9,19 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.importers.base import At, shown
-from outlast.plugins._deployment.formats.values import switch
-from outlast.plugins.postgres.importers import bitnami_values as bitnami
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, ChartImporter, Values, keys_of
-from outlast.plugins.postgres.importers.kubernetes import (
+from outlast._internal.base.config.importers.base import At, shown
+from outlast._internal.deployment.formats.values import switch
+from outlast._internal.translate import bitnami_values as bitnami
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.helm import CHART_DEFAULT, ChartImporter, Values, keys_of
+from outlast._internal.translate.kubernetes import (
     flag,
     lookup,
     take_pods,
     warn_of_replica,
     whole_number,
 )
-from outlast.plugins.postgres.importers.walk import Walk
+from outlast._internal.translate.walk import Walk
 
 _OWN_KEYS: Final = {"postgresqlUsername", "postgresqlPassword", "postgresqlDatabase", "postgresqlDataDir"}
 

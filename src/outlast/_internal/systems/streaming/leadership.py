@@ -15,8 +15,8 @@ from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.errors import HostError
-from outlast.files import exclusive_lock, write_atomic
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.files import exclusive_lock, write_atomic
 
 FILE: Final = "leadership.json"
 LOCK_TIMEOUT_S: Final = 120.0

@@ -17,13 +17,13 @@ import contextlib
 from collections.abc import Callable, Coroutine
 from typing import Any, Final
 
-from outlast.clock import now_ns
-from outlast.errors import OutlastError
-from outlast.plugins.streaming import failover, settings
-from outlast.plugins.streaming.leadership import Record
-from outlast.plugins.streaming.replication import ReplicationCluster
-from outlast.systems import operator_log
-from outlast.systems.base import ClusterView, Role
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.lab.interfaces import operator_log
+from outlast._internal.lab.interfaces.base import ClusterView, Role
+from outlast._internal.systems.streaming import failover, settings
+from outlast._internal.systems.streaming.leadership import Record
+from outlast._internal.systems.streaming.replication import ReplicationCluster
 
 TOLD_S: Final = 5.0
 

@@ -10,8 +10,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.errors import ClusterError
-from outlast.plugins.postgres.servers._sync import synchronous_standby_names as synchronous_standby_names
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.postgres.servers.sync import synchronous_standby_names as synchronous_standby_names
 
 HELD_TIMELINE: Final = (
     "(SELECT max(('x' || left(name, 8))::bit(32)::int) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$')"

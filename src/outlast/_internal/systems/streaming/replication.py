@@ -14,25 +14,25 @@ from typing import Final
 
 import psycopg
 
-from outlast.clock import timestamp
-from outlast.config.cluster import ClusterSpec, NodeSpec, without_node
-from outlast.errors import ClusterError
-from outlast.hosts.base import Host, Lab
-from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.section import with_parameters
-from outlast.plugins.postgres.servers import server, standby_server
-from outlast.plugins.postgres.servers.operations import OperableServers
-from outlast.plugins.postgres.servers.server import PostgresServer
-from outlast.plugins.postgres.servers.server_group import POSTGRES
-from outlast.plugins.postgres.servers.settings import hba_lines
-from outlast.plugins.postgres.servers.standby_server import ServerConfig
-from outlast.plugins.streaming import settings
-from outlast.plugins.streaming.leadership import Leadership, Record
-from outlast.plugins.streaming.promotion import synchronous_standby_names
-from outlast.systems import maintenance, operator_log
-from outlast.systems.base import ClusterView, OutageModel, Role
-from outlast.systems.credentials import Credentials
-from outlast.systems.wait import accepted, wait_for
+from outlast._internal.base.clock import timestamp
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, without_node
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.hosts.base import Host, Lab
+from outlast._internal.lab.interfaces import maintenance, operator_log
+from outlast._internal.lab.interfaces.base import ClusterView, OutageModel, Role
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.wait import accepted, wait_for
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.postgres.section import with_parameters
+from outlast._internal.postgres.servers import server, standby_server
+from outlast._internal.postgres.servers.operations import OperableServers
+from outlast._internal.postgres.servers.server import PostgresServer
+from outlast._internal.postgres.servers.server_group import POSTGRES
+from outlast._internal.postgres.servers.settings import hba_lines
+from outlast._internal.postgres.servers.standby_server import ServerConfig
+from outlast._internal.systems.streaming import settings
+from outlast._internal.systems.streaming.leadership import Leadership, Record
+from outlast._internal.systems.streaming.promotion import synchronous_standby_names
 
 LOG: Final = "operator.log"
 START_TIMEOUT_S: Final = 60.0

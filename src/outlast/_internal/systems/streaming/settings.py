@@ -10,12 +10,12 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers import settings as servers
-from outlast.plugins.postgres.servers.settings import eligible as eligible
-from outlast.plugins.streaming.promotion import synchronous_standby_names
-from outlast.systems.base import OutageModel
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.lab.interfaces.base import OutageModel
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers import settings as servers
+from outlast._internal.postgres.servers.settings import eligible as eligible
+from outlast._internal.systems.streaming.promotion import synchronous_standby_names
 
 MARGIN_S: Final = 5.0
 """The seconds allowed for fencing, promotion and client reconnection, in addition to the detection time."""

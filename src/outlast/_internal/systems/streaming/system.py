@@ -6,25 +6,25 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.hosts.base import Lab
-from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.servers import standby_server
-from outlast.plugins.postgres.servers.bootstrap import make_data, not_streaming
-from outlast.plugins.postgres.servers.parameter_check import refused_parameters
-from outlast.plugins.postgres.servers.seed import SUPERUSER
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR
-from outlast.plugins.postgres.system import PostgresSystem, ProgramDefaults
-from outlast.plugins.streaming import settings
-from outlast.plugins.streaming.cluster import StreamingCluster
-from outlast.plugins.streaming.leadership import Record
-from outlast.plugins.streaming.replication import ReplicationCluster
-from outlast.systems import credentials
-from outlast.systems.base import Progress
-from outlast.systems.on_demand import on_demand
-from outlast.systems.system import no_watchdog, publish
-from outlast.systems.wait import wait_for, wait_until_ready
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces import credentials
+from outlast._internal.lab.interfaces.base import Progress
+from outlast._internal.lab.interfaces.on_demand import on_demand
+from outlast._internal.lab.interfaces.system import no_watchdog, publish
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.postgres.servers import standby_server
+from outlast._internal.postgres.servers.bootstrap import make_data, not_streaming
+from outlast._internal.postgres.servers.parameter_check import refused_parameters
+from outlast._internal.postgres.servers.seed import SUPERUSER
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT, REPLICATOR
+from outlast._internal.postgres.system import PostgresSystem, ProgramDefaults
+from outlast._internal.systems.streaming import settings
+from outlast._internal.systems.streaming.cluster import StreamingCluster
+from outlast._internal.systems.streaming.leadership import Record
+from outlast._internal.systems.streaming.replication import ReplicationCluster
 
 PRIMARY_TIMEOUT_S: Final = 120.0
 REPLICA_TIMEOUT_S: Final = 90.0

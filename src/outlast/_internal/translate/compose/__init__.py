@@ -1,8 +1,8 @@
-"""Imports, edits, exports and assesses Docker Compose projects."""
+"""Imports and edits Docker Compose projects."""
 
-from outlast.registry import Plugin
+from outlast._internal.base.registry import Plugin
 
 PLUGIN = Plugin(
-    importers={"compose": ".importer.compose:ComposeImporter"},
+    importers={"compose": ".importer:ComposeImporter"},
     editors={"compose": ".editing:ComposeEditor"},
 )

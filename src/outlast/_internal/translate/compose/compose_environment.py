@@ -10,13 +10,13 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.importers.base import At
-from outlast.plugins.compose.importer._images import VERSION_IN_PACKAGE, VERSION_IN_TAG, VERSION_NUMBER
-from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.variables import Text
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Fact, Precedence
-from outlast.plugins.postgres.importers.postgres import note_unfilled_version, take_version, why_no_user
+from outlast._internal.base.config.importers.base import At
+from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.images import VERSION_IN_PACKAGE, VERSION_IN_TAG, VERSION_NUMBER
+from outlast._internal.deployment.compose.variables import Text
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Fact, Precedence
+from outlast._internal.translate.postgres import note_unfilled_version, take_version, why_no_user
 
 _PGPOOL: Final[Mapping[str, str]] = {
     "PGPOOL_ENABLE_LOAD_BALANCING": "load_balance_mode",

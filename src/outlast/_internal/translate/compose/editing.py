@@ -8,13 +8,13 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.yaml_editing import with_values
-from outlast.plugins.compose._invocation import DEFAULT_NAMES, ComposeInvocation
-from outlast.plugins.compose.importer.compose_files import top_level_files
-from outlast.plugins.compose.importer.long_form import as_mapping
-from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.compose.compose_files import top_level_files
+from outlast._internal.deployment.compose.invocation import DEFAULT_NAMES, ComposeInvocation
+from outlast._internal.deployment.compose.long_form import as_mapping
+from outlast._internal.deployment.formats.yaml_editing import with_values
+from outlast._internal.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value
 
 _PRECAUTIONS: Final = (
     "Check that the data is on a volume. Recreate each database container, standbys first. Recreating the primary "

@@ -12,26 +12,26 @@ from collections.abc import Collection, Sequence
 from itertools import product
 from typing import Final
 
-from outlast.config.importers.base import Action, At, Source, is_secret, shown
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.addresses import is_address
-from outlast.plugins._deployment.formats.values import words_of
-from outlast.plugins.compose.importer._roles import MANAGED
-from outlast.plugins.compose.importer.compose_environment import take_database, take_image_version
-from outlast.plugins.compose.importer.compose_files import LoadedProject, load_project
-from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.long_form import as_list, as_mapping
-from outlast.plugins.compose.importer.purpose import JOB, OTHER, SERVER, Classified, classify
-from outlast.plugins.compose.importer.readers import CONTAINER_READERS, ContainerCluster
-from outlast.plugins.compose.importer.selection import select_cluster
-from outlast.plugins.compose.importer.services import PROXIES, SERVICES, take_node_ports, take_service
-from outlast.plugins.compose.importer.shell import runs
-from outlast.plugins.compose.importer.sync_mentions import warn_of_sync_mentions
-from outlast.plugins.compose.importer.variables import Text
-from outlast.plugins.compose.importer.version_1 import is_project
-from outlast.plugins.postgres.importers._harmless import is_password
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name
-from outlast.plugins.postgres.importers.evidence import Precedence
+from outlast._internal.base.config.importers.base import Action, At, Source, is_secret, shown
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.compose.compose_files import LoadedProject, load_project
+from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.long_form import as_list, as_mapping
+from outlast._internal.deployment.compose.purpose import JOB, OTHER, SERVER, Classified, classify
+from outlast._internal.deployment.compose.roles import MANAGED
+from outlast._internal.deployment.compose.shell import runs
+from outlast._internal.deployment.compose.variables import Text
+from outlast._internal.deployment.compose.version_1 import is_project
+from outlast._internal.deployment.formats.addresses import is_address
+from outlast._internal.deployment.formats.values import words_of
+from outlast._internal.translate.compose.compose_environment import take_database, take_image_version
+from outlast._internal.translate.compose.readers import CONTAINER_READERS, ContainerCluster
+from outlast._internal.translate.compose.selection import select_cluster
+from outlast._internal.translate.compose.services import PROXIES, SERVICES, take_node_ports, take_service
+from outlast._internal.translate.compose.sync_mentions import warn_of_sync_mentions
+from outlast._internal.translate.draft import Draft, DraftNode, cluster_name
+from outlast._internal.translate.evidence import Precedence
+from outlast._internal.translate.harmless import is_password
 
 _TOP_LEVEL: Final = re.compile(
     r"""^(["']?(services|include)["']?:|\{\s*"(services|version|name)":[\s\S]*"image")""", re.M

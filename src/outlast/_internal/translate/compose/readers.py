@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Final, Protocol
 
-from outlast.plugins.compose.importer._roles import ContainerRecogniser
-from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode
-from outlast.registry import Registry
+from outlast._internal.base.registry import Registry
+from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.roles import ContainerRecogniser
+from outlast._internal.translate.draft import Draft, DraftNode
 
 
 @dataclass(slots=True)

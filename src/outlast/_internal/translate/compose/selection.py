@@ -6,10 +6,10 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.config.importers.base import shown
-from outlast.plugins.compose.importer._roles import MANAGED
-from outlast.plugins.compose.importer.purpose import SERVER, Classified
-from outlast.plugins.postgres.importers.draft import Draft
+from outlast._internal.base.config.importers.base import shown
+from outlast._internal.deployment.compose.purpose import SERVER, Classified
+from outlast._internal.deployment.compose.roles import MANAGED
+from outlast._internal.translate.draft import Draft
 
 _UNSUPPORTED: Final = {
     "Stolon": r"stolon|STKEEPER_",

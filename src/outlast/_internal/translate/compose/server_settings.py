@@ -10,23 +10,23 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.importers.assignments import Assignment
-from outlast.config.importers.base import At, shown
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.hba import hba_lines
-from outlast.plugins._deployment.formats.values import words_of
-from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.container_files import ContainerFile
-from outlast.plugins.compose.importer.purpose import JOB, STOCK_IMAGE
-from outlast.plugins.compose.importer.readers import ContainerCluster
-from outlast.plugins.compose.importer.shell import expand, is_conditional, runs, split_words
-from outlast.plugins.compose.importer.variables import Text
-from outlast.plugins.postgres.importers._records import HbaRules
-from outlast.plugins.postgres.importers.conf_file import read_conf
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.postgres import take_hba
-from outlast.plugins.postgres.importers.postgresql_conf import take_server_lines
+from outlast._internal.base.config.importers.assignments import Assignment
+from outlast._internal.base.config.importers.base import At, shown
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.container_files import ContainerFile
+from outlast._internal.deployment.compose.purpose import JOB, STOCK_IMAGE
+from outlast._internal.deployment.compose.shell import expand, is_conditional, runs, split_words
+from outlast._internal.deployment.compose.variables import Text
+from outlast._internal.deployment.formats.hba import hba_lines
+from outlast._internal.deployment.formats.values import words_of
+from outlast._internal.translate.compose.readers import ContainerCluster
+from outlast._internal.translate.conf_file import read_conf
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.postgres import take_hba
+from outlast._internal.translate.postgresql_conf import take_server_lines
+from outlast._internal.translate.records import HbaRules
 
 NAMES: Final = "synchronous_standby_names"
 

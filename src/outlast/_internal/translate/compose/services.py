@@ -5,17 +5,20 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.config.importers.base import At, Source, shown
-from outlast.config.importers.registry import IMPORTERS
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.addresses import host_and_port
-from outlast.plugins.compose.importer.compose_environment import take_pgpool_defaults, take_service_variable
-from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.long_form import as_list
-from outlast.plugins.compose.importer.readers import ContainerCluster
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.listed_nodes import ListedServer, listed_nodes
+from outlast._internal.base.config.importers.base import At, Source, shown
+from outlast._internal.base.config.importers.registry import IMPORTERS
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.long_form import as_list
+from outlast._internal.deployment.formats.addresses import host_and_port
+from outlast._internal.translate.compose.compose_environment import (
+    take_pgpool_defaults,
+    take_service_variable,
+)
+from outlast._internal.translate.compose.readers import ContainerCluster
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.listed_nodes import ListedServer, listed_nodes
 
 PROXIES: Final = ("haproxy", "pgbouncer", "pgpool")
 SERVICES: Final = (*PROXIES, "exporter", "prometheus", "alertmanager", "grafana")

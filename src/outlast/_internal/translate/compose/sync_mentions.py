@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from outlast.config.importers.base import At, Source
-from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.shell import embedded, without_comments
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.sync_guard import stated_sync
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.shell import embedded, without_comments
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.sync_guard import stated_sync
 
 _SETTING: Final = re.compile(
     r"(?i)(?<![a-z])(synchronous_(?:standby_names|mode)|number[-_]sync[-_]standbys)\b"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from outlast.errors import ConfigError
+from outlast._internal.base.errors import ConfigError
 
 DEPTH_MAX = 32
 """The maximum nesting depth. It is far more than Outlast's files need, and far below Python's recursion limit."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Container
 
-from outlast.config.formats._env_syntax import DOUBLE_QUOTED, ESCAPES, env_entries
-from outlast.config.formats.templates import placeholder_on_line, unfilled
-from outlast.errors import ConfigError
+from outlast._internal.base.config.formats.env_syntax import DOUBLE_QUOTED, ESCAPES, env_entries
+from outlast._internal.base.config.formats.templates import placeholder_on_line, unfilled
+from outlast._internal.base.errors import ConfigError
 
 _VALUE = re.compile(
     rf"""\s*(?:'(?P<single>[^']*)'           # as it stands

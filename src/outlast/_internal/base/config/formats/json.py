@@ -10,7 +10,14 @@ import json
 import re
 from bisect import bisect_right
 
-from outlast.config.formats.base import DEPTH_MAX, INT_DIGITS_MAX, TOO_LARGE, Lines, Path, ReadError
+from outlast._internal.base.config.formats.base import (
+    DEPTH_MAX,
+    INT_DIGITS_MAX,
+    TOO_LARGE,
+    Lines,
+    Path,
+    ReadError,
+)
 
 _SPACE = re.compile(r"[ \t\n\r]*")
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 
-from outlast.config.formats.base import ReadError
-from outlast.config.formats.templates import placeholder_on_line, unfilled
-from outlast.errors import ConfigError
+from outlast._internal.base.config.formats.base import ReadError
+from outlast._internal.base.config.formats.templates import placeholder_on_line, unfilled
+from outlast._internal.base.errors import ConfigError
 
 _SLIPS = (
     (r"^```", "remove the Markdown code fences (```)"),

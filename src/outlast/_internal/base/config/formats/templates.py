@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.config.formats.base import UnrenderedError
-from outlast.config.formats.text import QUOTED, without_comment
-from outlast.errors import ConfigError
+from outlast._internal.base.config.formats.base import UnrenderedError
+from outlast._internal.base.config.formats.text import QUOTED, without_comment
+from outlast._internal.base.errors import ConfigError
 
 _PLACEHOLDER: Final = re.compile(
     r"\{\{[-+]? *+[\w.$(\"'/\[][^{}\n]{0,300}\}\}|\{%[-+]? *+[a-z]{2}.{0,300}?%\}|<%(?:=|-? ).{1,300}?%>"

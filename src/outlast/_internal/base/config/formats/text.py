@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.text_encoding import SAVE_AS_UTF8, detect_encoding
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.text_encoding import SAVE_AS_UTF8, detect_encoding
 
 UNDECODED: Final = "\ufdd0"
 """The stand-in for a non-UTF-8 byte in a comment. Unicode reserves this code point for a program's internal use."""

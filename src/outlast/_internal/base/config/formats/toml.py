@@ -11,7 +11,14 @@ import re
 import tomllib
 from collections import Counter
 
-from outlast.config.formats.base import DEPTH_MAX, INT_DIGITS_MAX, TOO_LARGE, Lines, Path, ReadError
+from outlast._internal.base.config.formats.base import (
+    DEPTH_MAX,
+    INT_DIGITS_MAX,
+    TOO_LARGE,
+    Lines,
+    Path,
+    ReadError,
+)
 
 _PART = r"(?:[A-Za-z0-9_-]++|\"[^\"\n]*\"|'[^'\n]*')"
 _DOTTED = rf"{_PART}(?:\s*\.\s*{_PART})*"

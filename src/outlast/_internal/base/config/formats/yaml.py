@@ -32,7 +32,7 @@ from ruamel.yaml.events import (
     StreamStartEvent,
 )
 
-from outlast.config.formats.base import (
+from outlast._internal.base.config.formats.base import (
     DEPTH_MAX,
     INT_DIGITS_MAX,
     TOO_LARGE,

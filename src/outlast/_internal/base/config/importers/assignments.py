@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from outlast.config.importers.base import At, Source
+from outlast._internal.base.config.importers.base import At, Source
 
 _SECTION = re.compile(r"\s*\[(?P<name>[^\]]+)\]\s*(?:[#;].*)?")
 

@@ -8,19 +8,18 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from itertools import pairwise
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from pydantic import JsonValue
 
-from outlast._secrets import cut_at_secret, hide
-from outlast._secrets.names import mentions_secret
-from outlast.config.document import Document, parse_document, read_text
-from outlast.config.formats.base import Lines
-from outlast.config.formats.templates import first_statement, unfilled
-from outlast.config.formats.yaml import parse_yaml
-from outlast.errors import ConfigError
-from outlast.history._lab_differences import ReplacedPart
-from outlast.moved import moved_names
+from outlast._internal.base.config.document import Document, parse_document, read_text
+from outlast._internal.base.config.formats.base import Lines
+from outlast._internal.base.config.formats.templates import first_statement, unfilled
+from outlast._internal.base.config.formats.yaml import parse_yaml
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import ReplacedPart
+from outlast._internal.base.secrets import cut_at_secret, hide
+from outlast._internal.base.secrets.names import mentions_secret
 
 SHOWN_CHARS: Final = 60
 
@@ -157,7 +156,3 @@ def shown(value: object) -> str:
         return "on" if value else "off"
     text = " ".join(without_secrets(str(value)).split())
     return text if len(text) <= SHOWN_CHARS else text[: SHOWN_CHARS - 1] + "…"
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Protocol, runtime_checkable
 
-from outlast.config.document import Document
-from outlast.config.importers.base import Source
+from outlast._internal.base.config.document import Document
+from outlast._internal.base.config.importers.base import Source
 
 
 class Importer(Protocol):

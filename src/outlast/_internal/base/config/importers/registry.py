@@ -6,10 +6,10 @@ import re
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.formats.base import UnknownFormatError
-from outlast.config.importers.base import At, Source
-from outlast.config.importers.importer import Importer
-from outlast.registry import Registry
+from outlast._internal.base.config.formats.base import UnknownFormatError
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.base.config.importers.importer import Importer
+from outlast._internal.base.registry import Registry
 
 IMPORTERS: Final[Registry[Importer]] = Registry("importers", Importer)
 """The importers that plugins provide, by name."""

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.plugins._deployment.formats.haproxy.words import VARIABLE
-from outlast.plugins._deployment.releases import is_older
+from outlast._internal.deployment.formats.haproxy.words import VARIABLE
+from outlast._internal.deployment.releases import is_older
 
 _TOKEN: Final = re.compile(r"\|\||&&|[!()]|\w+\([^()]*\)|[^\s!()&|]+")
 _TOKENS_MAX: Final = 100

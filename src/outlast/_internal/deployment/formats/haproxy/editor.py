@@ -9,11 +9,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-from outlast.config.importers.base import At
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins._deployment.formats.haproxy.sections import Section, options_in
-from outlast.plugins._deployment.formats.haproxy.words import split_words, written_words
-from outlast.plugins._deployment.formats.settings import Edit
+from outlast._internal.base.config.importers.base import At
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.formats.haproxy.sections import Section, options_in
+from outlast._internal.deployment.formats.haproxy.words import split_words, written_words
+from outlast._internal.deployment.formats.settings import Edit
 
 
 def _on_line(at: At, change: Callable[[str], str]) -> Edit:

@@ -9,10 +9,10 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
-from outlast.config.importers.base import At, Source
-from outlast.plugins._deployment.formats.haproxy.conditions import HaproxyEnvironment
-from outlast.plugins._deployment.formats.haproxy.sections import PROXY_KINDS, TEMPLATE_SLOTS, Line, Section
-from outlast.plugins._deployment.formats.haproxy.words import (
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.deployment.formats.haproxy.conditions import HaproxyEnvironment
+from outlast._internal.deployment.formats.haproxy.sections import PROXY_KINDS, TEMPLATE_SLOTS, Line, Section
+from outlast._internal.deployment.formats.haproxy.words import (
     VARIABLE,
     UnclosedQuoteError,
     seconds_of,

@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Final
 
-from outlast.config.importers.base import At
-from outlast.plugins._deployment.formats.haproxy.words import split_address
+from outlast._internal.base.config.importers.base import At
+from outlast._internal.deployment.formats.haproxy.words import split_address
 
 WRITE, READ = "write_check", "read_check"
 """The two roles of a backend.

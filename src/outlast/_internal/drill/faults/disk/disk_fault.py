@@ -6,16 +6,16 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.faults.base import Fault, Injection, Mechanism
-from outlast.faults.host.host_state import power_back
-from outlast.faults.scope import Scope
-from outlast.files import exclusive_lock
-from outlast.history.documents import JSON
-from outlast.hosts.base import Ability, Disk
-from outlast.systems._sealed_hosts import HasSealedHosts
-from outlast.systems.base import Cluster
-from outlast.systems.registry import system
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.files import exclusive_lock
+from outlast._internal.drill.faults.base import Fault, Injection, Mechanism
+from outlast._internal.drill.faults.host.host_state import power_back
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.hosts.base import Ability, Disk
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts
 
 LOCK: Final = "disks.lock"
 MOUNT_S: Final = 30.0

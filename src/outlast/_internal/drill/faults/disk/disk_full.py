@@ -6,18 +6,17 @@ import asyncio
 import os
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.faults.base import Effect, End, Fault, Injection, Param, number
-from outlast.faults.disk.disk_fault import DiskFault, volumes_of
-from outlast.faults.host.host_state import bring_back
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.hosts.base import Disk
-from outlast.moved import moved_names
-from outlast.systems._sealed_hosts import HasSealedHosts
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, Param, number
+from outlast._internal.drill.faults.disk.disk_fault import DiskFault, volumes_of
+from outlast._internal.drill.faults.host.host_state import bring_back
+from outlast._internal.lab.hosts.base import Disk
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts
+from outlast._internal.results.history.history import Ending
 
 BALLAST: Final = ".ballast"
 ROOM_BYTES: Final = 32 * 2**20
@@ -130,7 +129,3 @@ def _fill(folder: Path, left: int) -> None:
 
 
 FAULTS: Final[tuple[Fault, ...]] = (DiskFull(),)
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.faults.base import Effect, End, Fault, Injection
-from outlast.faults.disk.disk_fault import DiskFault, disk_of, mount_again
-from outlast.history.history import Ending
-from outlast.systems.base import Cluster
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection
+from outlast._internal.drill.faults.disk.disk_fault import DiskFault, disk_of, mount_again
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.history.history import Ending
 
 
 class DiskReadOnly(DiskFault):

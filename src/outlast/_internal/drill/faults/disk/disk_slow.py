@@ -13,13 +13,22 @@ from collections.abc import Mapping
 from dataclasses import asdict
 from typing import Final
 
-from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target
-from outlast.faults.disk.disk_fault import DiskFault, disk_of
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.hosts.base import Ability, DiskPace, Program
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.drill.faults.base import (
+    Effect,
+    End,
+    Fault,
+    Injection,
+    Mechanism,
+    Param,
+    number,
+    of_target,
+)
+from outlast._internal.drill.faults.disk.disk_fault import DiskFault, disk_of
+from outlast._internal.lab.hosts.base import Ability, DiskPace, Program
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.history.history import Ending
 
 PAGE_BYTES: Final = 4096
 PROBE_BYTES_MAX: Final = 4 * 1024 * 1024
@@ -165,7 +174,7 @@ async def took_ms(cluster: Cluster, target: str, pace: DiskPace, what: str) -> f
     arguments = [what, str(probe_bytes(pace, what)), *map(str, TIMES), str(LOOK_S)]
     program = Program(
         "time-disk",
-        ["outlast.faults.process.host_agents:time_disk", *arguments],
+        ["outlast._internal.drill.faults.process.host_agents:time_disk", *arguments],
         "log/fault.log",
         module=True,
         host_time=False,

@@ -13,12 +13,12 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from outlast.faults.base import Effect, End, Fault, Injection
-from outlast.faults.disk.disk_fault import DiskFault, disks_of, mount_again
-from outlast.faults.host.host_state import answers
-from outlast.faults.probes import power_ended
-from outlast.history.history import POWER_LOSS
-from outlast.systems.base import Cluster
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection
+from outlast._internal.drill.faults.disk.disk_fault import DiskFault, disks_of, mount_again
+from outlast._internal.drill.faults.host.host_state import answers
+from outlast._internal.drill.faults.probes import power_ended
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.history.history import POWER_LOSS
 
 
 class PowerLoss(DiskFault):

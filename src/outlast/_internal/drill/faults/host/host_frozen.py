@@ -12,14 +12,14 @@ import signal
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, pids_of
-from outlast.faults.host.host_state import answers, bring_back
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.history.wording import plural
-from outlast.hosts.base import Host, ProcessInfo
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.wording import plural
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, Mechanism, pids_of
+from outlast._internal.drill.faults.host.host_state import answers, bring_back
+from outlast._internal.lab.hosts.base import Host, ProcessInfo
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.history.history import Ending
 
 ROUNDS_MAX: Final = 20
 """The maximum number of passes to catch processes that were forked while the others were being stopped."""

@@ -10,11 +10,11 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number
-from outlast.faults.host.host_state import answers, power_back, switch_off
-from outlast.faults.probes import power_ended
-from outlast.history.documents import JSON
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number
+from outlast._internal.drill.faults.host.host_state import answers, power_back, switch_off
+from outlast._internal.drill.faults.probes import power_ended
+from outlast._internal.lab.interfaces.base import Cluster
 
 
 class HostPowerOff(Fault):

@@ -7,13 +7,22 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target
-from outlast.faults.host.host_state import booted, power_back, switch_off
-from outlast.faults.probes import booted_ns
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.systems.base import Cluster, HasPrimary
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.base.documents import JSON
+from outlast._internal.drill.faults.base import (
+    Effect,
+    End,
+    Fault,
+    Injection,
+    Mechanism,
+    Param,
+    number,
+    of_target,
+)
+from outlast._internal.drill.faults.host.host_state import booted, power_back, switch_off
+from outlast._internal.drill.faults.probes import booted_ns
+from outlast._internal.lab.interfaces.base import Cluster, HasPrimary
+from outlast._internal.lab.interfaces.wait import wait_until_ready
+from outlast._internal.results.history.history import Ending
 
 _OFF = Param("off_s", 1.0, "s", "how long each host stays powered off")
 

@@ -7,14 +7,14 @@ import signal
 from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
-from outlast.clusters.service_registry import start_member
-from outlast.clusters.stopped_members import start_stopped
-from outlast.errors import HostError
-from outlast.files import exclusive_lock
-from outlast.hosts.base import Host, Program
-from outlast.systems import operator_log
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.files import exclusive_lock
+from outlast._internal.lab.clusters.service_registry import start_member
+from outlast._internal.lab.clusters.stopped_members import start_stopped
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.interfaces import operator_log
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_for
 
 DIAL_TIMEOUT_S: Final = 0.3
 BOOT_TIMEOUT_S: Final = 5.0

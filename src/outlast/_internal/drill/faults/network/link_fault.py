@@ -9,14 +9,14 @@ from abc import abstractmethod
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.clusters.zone_links import zone_hosts
-from outlast.config.zones import ZONE, zones_of
-from outlast.errors import ConfigError
-from outlast.faults.base import Param
-from outlast.faults.network.net_fault import CLIENT_PREFIX, NetFault, links_of
-from outlast.history.documents import JSON
-from outlast.net.base import Conditions, Packets, Rule
-from outlast.systems.base import Cluster
+from outlast._internal.base.config.zones import ZONE, zones_of
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.base import Param
+from outlast._internal.drill.faults.network.net_fault import CLIENT_PREFIX, NetFault, links_of
+from outlast._internal.lab.clusters.zone_links import zone_hosts
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.net.base import Conditions, Packets, Rule
 
 LINK_PARAMS: Final = (
     Param(

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from outlast.faults.base import Effect, Fault, Mechanism, Param
-from outlast.faults.network.link_fault import LINK_PARAMS, LinkFault, agrees, enough_to_show
-from outlast.history.documents import JSON
-from outlast.net.base import Conditions, Link, Rule
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.drill.faults.base import Effect, Fault, Mechanism, Param
+from outlast._internal.drill.faults.network.link_fault import LINK_PARAMS, LinkFault, agrees, enough_to_show
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.net.base import Conditions, Link, Rule
 
 
 class NetCorrupt(LinkFault):

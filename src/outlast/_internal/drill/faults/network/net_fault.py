@@ -13,14 +13,14 @@ from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final, TypeVar
 
-from outlast.errors import HostError
-from outlast.faults.base import Effect, End, Fault, Injection
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.history.wording import plural
-from outlast.net.base import CUT, Conditions, Link, Rule
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.wording import plural
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.net.base import CUT, Conditions, Link, Rule
+from outlast._internal.results.history.history import Ending
 
 CLIENT_PREFIX: Final = "client-"
 LINKS_MAX: Final = 24

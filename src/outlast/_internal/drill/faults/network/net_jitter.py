@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from outlast.errors import ConfigError
-from outlast.faults.base import Effect, Fault, Mechanism, Param
-from outlast.faults.network.link_fault import LINK_PARAMS, LinkFault
-from outlast.faults.network.net_fault import was
-from outlast.history.documents import JSON
-from outlast.net.base import Conditions, Link, Rule
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.base import Effect, Fault, Mechanism, Param
+from outlast._internal.drill.faults.network.link_fault import LINK_PARAMS, LinkFault
+from outlast._internal.drill.faults.network.net_fault import was
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.net.base import Conditions, Link, Rule
 
 _ON = (True, "true", "on", "yes")
 _OFF = (False, "false", "off", "no")

@@ -11,13 +11,20 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param
-from outlast.faults.network.link_fault import around, far_ends
-from outlast.faults.network.net_fault import CLIENT_PREFIX, NetFault, joined, links_of, spread, was
-from outlast.history.documents import JSON
-from outlast.net.base import CUT, Link, Rule
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, Mechanism, Param
+from outlast._internal.drill.faults.network.link_fault import around, far_ends
+from outlast._internal.drill.faults.network.net_fault import (
+    CLIENT_PREFIX,
+    NetFault,
+    joined,
+    links_of,
+    spread,
+    was,
+)
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.net.base import CUT, Link, Rule
 
 KINDS: Final = (
     "isolate",

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from outlast.faults.base import Effect, Fault, Mechanism, Param
-from outlast.faults.network.link_fault import LINK_PARAMS, LinkFault
-from outlast.history.documents import JSON
-from outlast.net.base import Conditions, Link, Rule
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.drill.faults.base import Effect, Fault, Mechanism, Param
+from outlast._internal.drill.faults.network.link_fault import LINK_PARAMS, LinkFault
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.net.base import Conditions, Link, Rule
 
 _SLOW_KBIT = 1000  # below this rate, probe with small datagrams so that enough of them arrive
 _PACKETS_TO_COUNT = 20

@@ -5,13 +5,13 @@ from __future__ import annotations
 import random
 from collections.abc import Mapping
 
-from outlast.errors import ConfigError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param
-from outlast.faults.network.link_fault import far_ends, ports_of
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.history.wording import plural
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.wording import plural
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, Mechanism, Param
+from outlast._internal.drill.faults.network.link_fault import far_ends, ports_of
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster
 
 
 class NetReset(Fault):

@@ -7,14 +7,14 @@ from abc import abstractmethod
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.faults.base import End, Fault, Injection, Mechanism
-from outlast.faults.host.host_state import bring_back
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.hosts.base import Host, Program
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults.base import End, Fault, Injection, Mechanism
+from outlast._internal.drill.faults.host.host_state import bring_back
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.results.history.history import Ending
 
 END_TIMEOUT_S: Final = 5.0
 LOG: Final = "log/fault.log"
@@ -28,7 +28,7 @@ class AgentFault(Fault):
     """
 
     mechanism = Mechanism.AGENT
-    module = "outlast.faults.process.host_agents"
+    module = "outlast._internal.drill.faults.process.host_agents"
     """The module that contains the agent's function."""
 
     @abstractmethod

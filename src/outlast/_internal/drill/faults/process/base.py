@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from outlast.faults.base import Fault
-from outlast.systems.base import Cluster, Killable
+from outlast._internal.drill.faults.base import Fault
+from outlast._internal.lab.interfaces.base import Cluster, Killable
 
 
 class OnProcesses(Fault):

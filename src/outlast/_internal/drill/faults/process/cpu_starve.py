@@ -12,13 +12,13 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.faults.base import Effect, Fault, Injection, Param, number
-from outlast.faults.process.agent_fault import AgentFault
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.systems._sealed_hosts import HasSealedHosts
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, Param, number
+from outlast._internal.drill.faults.process.agent_fault import AgentFault
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts
 
 SAMPLES: Final = 25
 SAMPLE_S: Final = 0.037

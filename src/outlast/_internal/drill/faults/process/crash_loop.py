@@ -6,15 +6,15 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.faults.base import Effect, Fault, Injection, Param, number, pids_of
-from outlast.faults.process._base import OnProcesses
-from outlast.faults.process.agent_fault import AgentFault, agents
-from outlast.faults.process.process_signal import check_process, find, process_name
-from outlast.history.documents import JSON
-from outlast.systems._sealed_hosts import HasSealedHosts
-from outlast.systems.base import Cluster
-from outlast.systems.registry import system
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, Param, number, pids_of
+from outlast._internal.drill.faults.process.agent_fault import AgentFault, agents
+from outlast._internal.drill.faults.process.base import OnProcesses
+from outlast._internal.drill.faults.process.process_signal import check_process, find, process_name
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts
 
 
 class CrashLoop(OnProcesses, AgentFault):

@@ -11,12 +11,12 @@ import signal
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.faults.base import Effect, Fault, Injection, Param
-from outlast.faults.process.process_signal import SERVER, ProcessSignal, find, process_name
-from outlast.faults.scope import Scope
-from outlast.history.documents import JSON
-from outlast.systems.base import Cluster, HasConsensus
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, Param
+from outlast._internal.drill.faults.process.process_signal import SERVER, ProcessSignal, find, process_name
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster, HasConsensus
 
 
 class DcsSignal(ProcessSignal):

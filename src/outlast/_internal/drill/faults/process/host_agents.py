@@ -16,9 +16,6 @@ import sys
 import time
 from pathlib import Path
 from types import FrameType
-from typing import TYPE_CHECKING
-
-from outlast.moved import moved_names
 
 
 def _processes() -> dict[int, tuple[int, str, str]]:
@@ -176,7 +173,3 @@ def time_disk() -> int:
         path.unlink(missing_ok=True)
     print(*took)
     return 0
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

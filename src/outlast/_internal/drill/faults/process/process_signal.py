@@ -9,22 +9,21 @@ from __future__ import annotations
 import random
 import signal
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from outlast.clusters.service_registry import process_ids, process_names
-from outlast.errors import ConfigError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, pids_of
-from outlast.faults.host.host_state import bring_back, end_in_order
-from outlast.faults.probes import pause_ended
-from outlast.faults.process._base import OnProcesses
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.history.wording import plural
-from outlast.moved import moved_names
-from outlast.systems._sealed_hosts import HasSealedHosts
-from outlast.systems.base import Cluster
-from outlast.systems.registry import system
-from outlast.systems.service import SERVICES, Service
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.wording import plural
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, Mechanism, Param, pids_of
+from outlast._internal.drill.faults.host.host_state import bring_back, end_in_order
+from outlast._internal.drill.faults.probes import pause_ended
+from outlast._internal.drill.faults.process.base import OnProcesses
+from outlast._internal.lab.clusters.service_registry import process_ids, process_names
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts
+from outlast._internal.lab.interfaces.service import SERVICES, Service
+from outlast._internal.results.history.history import Ending
 
 MANAGER: Final = "manager"
 """The generic process name for a node's cluster manager, on any system."""
@@ -198,7 +197,3 @@ PROCESS_PAUSE = ProcessSignal(
     signal.SIGSTOP,
 )
 FAULTS: Final[tuple[Fault, ...]] = (PROCESS_KILL, PROCESS_STOP, PROCESS_PAUSE)
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

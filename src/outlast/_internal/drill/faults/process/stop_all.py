@@ -7,18 +7,28 @@ import signal
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.clusters.service_registry import process_ids, process_names
-from outlast.errors import ClusterError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, flag, number, pids_of
-from outlast.faults.host.host_state import bring_back, end_in_order
-from outlast.faults.process._base import OnProcesses
-from outlast.faults.process.process_signal import SERVER, has_manager, process_name
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.history.wording import plural
-from outlast.systems.base import Cluster
-from outlast.systems.registry import system
-from outlast.systems.wait import wait_for
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.wording import plural
+from outlast._internal.drill.faults.base import (
+    Effect,
+    End,
+    Fault,
+    Injection,
+    Mechanism,
+    Param,
+    flag,
+    number,
+    pids_of,
+)
+from outlast._internal.drill.faults.host.host_state import bring_back, end_in_order
+from outlast._internal.drill.faults.process.base import OnProcesses
+from outlast._internal.drill.faults.process.process_signal import SERVER, has_manager, process_name
+from outlast._internal.lab.clusters.service_registry import process_ids, process_names
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.results.history.history import Ending
 
 
 class StopAll(OnProcesses):

@@ -11,19 +11,25 @@ from typing import Final
 import click
 from click.core import ParameterSource
 
-from outlast.cli._differences import accept_option
-from outlast.cli._report_files import check_outputs
-from outlast.cli.console import ERR
-from outlast.cli.experiments._assess_options import AssessOptions as AssessOptions
-from outlast.cli.experiments._review import (
+from outlast._internal.assess.objectives import read_objectives
+from outlast._internal.assess.selection import failure_names
+from outlast._internal.assess.sources.own_files import require_lab_for, review_for_lab
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config.importers.registry import IMPORTERS
+from outlast._internal.base.config.loader import PRESETS
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.frontends.cli.assess.options import AssessOptions as AssessOptions
+from outlast._internal.frontends.cli.assess.review import (
     STANDARD_STREAM,
     check_sarif_file,
     required_review,
     show_review,
     write_sarif,
 )
-from outlast.cli.experiments.executors import executor_option, jobs_option
-from outlast.cli.options import (
+from outlast._internal.frontends.cli.console import ERR
+from outlast._internal.frontends.cli.differences import accept_option
+from outlast._internal.frontends.cli.experiments.executors import executor_option, jobs_option
+from outlast._internal.frontends.cli.options import (
     Duration,
     OutputFile,
     bin_option,
@@ -34,17 +40,11 @@ from outlast.cli.options import (
     profile_option,
     seed_option,
 )
-from outlast.cli.output import asynchronous, warn
-from outlast.clock import now_ns
-from outlast.config.importers.registry import IMPORTERS
-from outlast.config.loader import PRESETS
-from outlast.errors import ConfigError
-from outlast.experiments.assess._selection import failure_names
-from outlast.experiments.assess.objectives import read_objectives
-from outlast.history._review import ReviewItem
-from outlast.plugins._deployment.review.catalog import require_rules
-from outlast.plugins._stack.own_files import require_lab_for, review_for_lab
-from outlast.report._review import print_review
+from outlast._internal.frontends.cli.output import asynchronous, warn
+from outlast._internal.frontends.cli.report_files import check_outputs
+from outlast._internal.results.history.review import ReviewItem
+from outlast._internal.results.report.review import print_review
+from outlast._internal.review.catalog import require_rules
 
 _FOR_A_REVIEW: Final = ("review_only", "ignore", "sarif_file", "cluster", "rto", "as_json")
 _NOT_FOR_A_REVIEW: Final = (
@@ -252,7 +252,7 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     started_ns = now_ns()
     if program := click.get_current_context().meta.get(_PROGRAM):
         # Imported here, because it loads psycopg, which is slow.
-        from outlast.cli.experiments._assess_program import assess_program
+        from outlast._internal.frontends.cli.assess.program import assess_program
 
         _check_reports(sources, options)
         objectives = read_objectives(options.rto, options.rpo)
@@ -286,11 +286,11 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         return _review_only(sources, options)
     if options.in_place or options.compose or options.kubernetes is not None:
         # Imported here, because it loads psycopg, which is slow.
-        from outlast.cli.experiments._assess_place import assess_at_place
+        from outlast._internal.frontends.cli.assess.place import assess_at_place
 
         return await assess_at_place(sources, options, objectives)
     review = _first_review(sources, options)
-    from outlast.cli.experiments._assess_labs import (
+    from outlast._internal.frontends.cli.assess.labs import (
         assess_in_labs,  # imported here, so that --review-only starts much faster
     )
 

@@ -8,35 +8,35 @@ from functools import partial
 import click
 from click.core import ParameterSource
 
-from outlast._secrets import redacted_command
-from outlast.cli._differences import warn_of_differences
-from outlast.cli.console import OUT
-from outlast.cli.experiments._assess_options import AssessOptions
-from outlast.cli.experiments._assess_table import AssessProgress
-from outlast.cli.experiments.executors import LOCAL, executors
-from outlast.cli.failure import INTERRUPTED
-from outlast.cli.options import (
+from outlast._internal.assess.assessor import AssessmentRequest, Assessor, with_programs
+from outlast._internal.assess.local_labs import local_labs
+from outlast._internal.assess.report.plan import print_plan
+from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.assess.sources.assessed import assumptions, read_assessed
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.documents import document_of
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.secrets import redacted_command
+from outlast._internal.frontends.cli.assess.options import AssessOptions
+from outlast._internal.frontends.cli.assess.table import AssessProgress
+from outlast._internal.frontends.cli.console import OUT
+from outlast._internal.frontends.cli.differences import warn_of_differences
+from outlast._internal.frontends.cli.experiments.executors import LOCAL, executors
+from outlast._internal.frontends.cli.failure import INTERRUPTED
+from outlast._internal.frontends.cli.options import (
     given,
 )
-from outlast.cli.output import print_json, warn
-from outlast.cli.results.assessments import show_assessment
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import ConfigError
-from outlast.experiments.assess._local_labs import local_labs
-from outlast.experiments.assess._selection import FailureSelection
-from outlast.experiments.assess.assessor import AssessmentRequest, Assessor, with_programs
-from outlast.history._assessment_plan import AssessmentPlan
-from outlast.history._review import ReviewItem
-from outlast.history.assessment import RecoveryObjectives
-from outlast.history.documents import document_of
-from outlast.hosts.state import new_run_folder
-from outlast.plugins._stack.assessed import assumptions, read_assessed
-from outlast.plugins._stack.next_steps import instead_of_translating, naming_next_steps
-from outlast.plugins._stack.section import SYSTEM, facts_of
-from outlast.plugins.postgres._endpoint import endpoint_of
-from outlast.plugins.postgres.importers.evidence import ImportOptions
-from outlast.report.assessment._plan import print_plan
-from outlast.systems.registry import system
+from outlast._internal.frontends.cli.output import print_json, warn
+from outlast._internal.frontends.cli.results.assessments import show_assessment
+from outlast._internal.lab.hosts.state import new_run_folder
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.as_written.section import SYSTEM, facts_of
+from outlast._internal.postgres.endpoint import endpoint_of
+from outlast._internal.results.history.assessment import RecoveryObjectives
+from outlast._internal.results.history.assessment_plan import AssessmentPlan
+from outlast._internal.results.history.review import ReviewItem
+from outlast._internal.review.next_steps import instead_of_translating, naming_next_steps
+from outlast._internal.translate.evidence import ImportOptions
 
 
 async def assess_in_labs(

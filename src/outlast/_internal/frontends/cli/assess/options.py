@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from outlast.cli.experiments.executors import LOCAL
-from outlast.cli.options import RunOptions
-from outlast.experiments.assess.objectives import BUDGET_S
+from outlast._internal.assess.objectives import BUDGET_S
+from outlast._internal.frontends.cli.experiments.executors import LOCAL
+from outlast._internal.frontends.cli.options import RunOptions
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,26 +16,26 @@ from typing import Final
 import click
 from click.core import ParameterSource
 
-from outlast._secrets import redacted_command
-from outlast.cli.confirmation import can_ask, confirm
-from outlast.cli.console import ERR
-from outlast.cli.experiments._assess_labs import is_budget_stated, show_plan
-from outlast.cli.experiments._assess_options import AssessOptions
-from outlast.cli.experiments._assess_table import AssessProgress
-from outlast.cli.failure import INTERRUPTED
-from outlast.cli.options import given
-from outlast.cli.output import warn
-from outlast.cli.results.assessments import show_assessment
-from outlast.clock import now_ns
-from outlast.errors import ConfigError, UnavailableError
-from outlast.experiments.assess._selection import FailureSelection
-from outlast.experiments.assess.assessor import AssessmentRequest, Assessor
-from outlast.history._assessment_plan import AssessmentPlan
-from outlast.history.assessment import RecoveryObjectives
-from outlast.history.assessment_store import FILE
-from outlast.hosts.state import new_run_folder
-from outlast.plugins.attached._assess.place import AttachedPlace, PlaceRequest
-from outlast.report.assessment._plan import print_plan
+from outlast._internal.assess.assessor import AssessmentRequest, Assessor
+from outlast._internal.assess.attached.place import AttachedPlace, PlaceRequest
+from outlast._internal.assess.report.plan import print_plan
+from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.secrets import redacted_command
+from outlast._internal.frontends.cli.assess.labs import is_budget_stated, show_plan
+from outlast._internal.frontends.cli.assess.options import AssessOptions
+from outlast._internal.frontends.cli.assess.table import AssessProgress
+from outlast._internal.frontends.cli.confirmation import can_ask, confirm
+from outlast._internal.frontends.cli.console import ERR
+from outlast._internal.frontends.cli.failure import INTERRUPTED
+from outlast._internal.frontends.cli.options import given
+from outlast._internal.frontends.cli.output import warn
+from outlast._internal.frontends.cli.results.assessments import show_assessment
+from outlast._internal.lab.hosts.state import new_run_folder
+from outlast._internal.results.history.assessment import RecoveryObjectives
+from outlast._internal.results.history.assessment_plan import AssessmentPlan
+from outlast._internal.results.history.assessment_store import FILE
 
 _ANYWHERE: Final = (
     *("sources", "rto", "rpo", "budget", "only", "accept", "dry_run", "no_simulate", "ignore"),
@@ -125,17 +125,17 @@ def _opened(
 ) -> contextlib.AbstractAsyncContextManager[AttachedPlace]:
     if options.in_place:
         # Each mode's modules are imported only when needed, because they are slow to load.
-        from outlast.plugins.attached._assess.in_place import in_place
+        from outlast._internal.assess.attached.in_place import in_place
 
         return in_place(sources[0], wanted, resume=options.resume)
     if options.kubernetes is not None:
-        from outlast.plugins.kubernetes._assess.manifest import UserManifest
-        from outlast.plugins.kubernetes._assess.scratch_place import scratch_place
+        from outlast._internal.assess.kubernetes.manifest import UserManifest
+        from outlast._internal.assess.kubernetes.scratch_place import scratch_place
 
         return scratch_place(
             UserManifest.read(sources, options.cluster), options.kubernetes, options.allow, wanted
         )
-    from outlast.plugins.compose._scratch.place import compose_place
+    from outlast._internal.assess.compose.place import compose_place
 
     return compose_place([Path(file) for file in options.compose], wanted)
 

@@ -9,24 +9,24 @@ from typing import Final
 import click
 from click.core import ParameterSource
 
-from outlast._secrets import redacted_command
-from outlast.cli.experiments._assess_labs import is_budget_stated, run_in_labs
-from outlast.cli.experiments._assess_options import AssessOptions
-from outlast.cli.experiments._program_overrides import with_program
-from outlast.cli.options import given
-from outlast.config import ClusterSpec, DrillSpec, load_cluster, split_overrides
-from outlast.config._imported import require_own_manager
-from outlast.config.loader import PRESETS, load_drill_to_run
-from outlast.config.overrides import parse_override
-from outlast.errors import ConfigError
-from outlast.experiments.assess._selection import FailureSelection
-from outlast.experiments.assess.assessor import AssessmentRequest
-from outlast.history.assessment import RecoveryObjectives
-from outlast.plugins._stack.arguments import is_cluster_file
-from outlast.plugins._stack.attached_argument import attached_by
-from outlast.plugins.postgres._failures.for_programs import ProgramCatalog
-from outlast.run.prepare import check_workloads, plan_drill
-from outlast.systems.assessment import AssessedProgram
+from outlast._internal.assess.assessor import AssessmentRequest
+from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.assess.sources.attached_argument import attached_by
+from outlast._internal.base.config import ClusterSpec, DrillSpec, load_cluster, split_overrides
+from outlast._internal.base.config.imported import require_own_manager
+from outlast._internal.base.config.loader import PRESETS, load_drill_to_run
+from outlast._internal.base.config.overrides import parse_override
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.secrets import redacted_command
+from outlast._internal.drill.run.prepare import check_workloads, plan_drill
+from outlast._internal.frontends.cli.assess.labs import is_budget_stated, run_in_labs
+from outlast._internal.frontends.cli.assess.options import AssessOptions
+from outlast._internal.frontends.cli.experiments.program_overrides import with_program
+from outlast._internal.frontends.cli.options import given
+from outlast._internal.lab.interfaces.assessment import AssessedProgram
+from outlast._internal.places.as_written.reading.arguments import is_cluster_file
+from outlast._internal.postgres.failures.for_programs import ProgramCatalog
+from outlast._internal.results.history.assessment import RecoveryObjectives
 
 DEFAULT_CLUSTER: Final = "managed"
 _HONOURED: Final = (

@@ -10,24 +10,24 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast._private_files import write_private
-from outlast.cli.console import OUT
-from outlast.cli.output import print_json
-from outlast.config.document import BYTES_MAX
-from outlast.config.loader import PRESETS
-from outlast.errors import ConfigError
-from outlast.history._review import FileReviews
-from outlast.history.documents import document_of
-from outlast.plugins._deployment.discovery.files import TOO_LARGE
-from outlast.plugins._deployment.discovery.unreviewable.steps import argument
-from outlast.plugins._deployment.formats.manifests import MANIFEST_BYTES_MAX
-from outlast.plugins._deployment.review.catalog import all_rules
-from outlast.plugins._stack.arguments import is_cluster_file
-from outlast.plugins._stack.attached_argument import attached_by
-from outlast.plugins._stack.next_steps import nothing_to_review
-from outlast.plugins._stack.own_files import review_of
-from outlast.report._review import print_review
-from outlast.report._sarif import sarif_of
+from outlast._internal.assess.sources.attached_argument import attached_by
+from outlast._internal.assess.sources.own_files import review_of
+from outlast._internal.base.config.document import BYTES_MAX
+from outlast._internal.base.config.loader import PRESETS
+from outlast._internal.base.documents import document_of
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.private_files import write_private
+from outlast._internal.deployment.discovery.files import TOO_LARGE
+from outlast._internal.deployment.formats.manifests import MANIFEST_BYTES_MAX
+from outlast._internal.frontends.cli.console import OUT
+from outlast._internal.frontends.cli.output import print_json
+from outlast._internal.places.as_written.reading.arguments import is_cluster_file
+from outlast._internal.results.history.review import FileReviews
+from outlast._internal.results.report.review import print_review
+from outlast._internal.results.report.sarif import sarif_of
+from outlast._internal.review.catalog import all_rules
+from outlast._internal.review.next_steps import nothing_to_review
+from outlast._internal.review.unreviewable.steps import argument
 
 STANDARD_STREAM: Final = "-"
 

@@ -11,15 +11,15 @@ from rich.console import Group
 from rich.live import Live
 from rich.table import Column, Table
 
-from outlast.cli.console import ERR, OUT
-from outlast.cli.output import MANNER
-from outlast.experiments.assess._status import TrialStatus
-from outlast.experiments.assess.assessor import Assessor
-from outlast.experiments.campaigns.executor import Executor
-from outlast.history.assessment import Assessment
-from outlast.report.assessment._headline import early_verdict, print_early_verdict
-from outlast.report.literal import literal_text
-from outlast.systems.wait import stop_polling
+from outlast._internal.assess.assessor import Assessor
+from outlast._internal.assess.report.headline import early_verdict, print_early_verdict
+from outlast._internal.assess.status import TrialStatus
+from outlast._internal.experiments.campaigns.executor import Executor
+from outlast._internal.frontends.cli.console import ERR, OUT
+from outlast._internal.frontends.cli.output import MANNER
+from outlast._internal.lab.interfaces.wait import stop_polling
+from outlast._internal.results.history.assessment import Assessment
+from outlast._internal.results.report.literal import literal_text
 
 _STYLES: Final = {"running": "cyan", "found": "red", "unknown": "yellow", "passed": "green", "queued": "dim"}
 """The style of each state. If the terminal is too short for all rows, the states listed first here are kept."""

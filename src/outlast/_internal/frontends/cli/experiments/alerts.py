@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from outlast.cli.console import OUT, table
-from outlast.cli.output import say
-from outlast.plugins.monitoring.alerts.drill import AlertReport, check_watched, run_alert_drill
-from outlast.report.literal import literal_text
+from outlast._internal.frontends.cli.console import OUT, table
+from outlast._internal.frontends.cli.output import say
+from outlast._internal.monitoring.alerts.drill import AlertReport, check_watched, run_alert_drill
+from outlast._internal.results.report.literal import literal_text
 
 if TYPE_CHECKING:
-    from outlast.config import ClusterSpec
-    from outlast.plugins.monitoring.rule_file import RuleFile
-    from outlast.run.request import RunRequest
+    from outlast._internal.base.config import ClusterSpec
+    from outlast._internal.drill.run.request import RunRequest
+    from outlast._internal.monitoring.rule_file import RuleFile
 
 
 async def drill_alerts(spec: ClusterSpec, request: RunRequest, rules: RuleFile | None) -> AlertReport:

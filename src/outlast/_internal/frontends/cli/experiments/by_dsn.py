@@ -9,8 +9,8 @@ from typing import Any
 
 import click
 
-from outlast.cli.options import RunOptions
-from outlast.errors import ConfigError
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.frontends.cli.options import RunOptions
 
 Command = Callable[..., Coroutine[Any, Any, int]]
 
@@ -47,9 +47,9 @@ def attaching(command: Command) -> Command:
             return await command(options=options, **arguments)
         if options.lab is not None or options.system is not None:
             raise ConfigError("cannot be used with --lab or --system", key="--dsn")
-        from outlast.plugins.attached.attachment import attached_briefly
-        from outlast.plugins.attached.discovery import discover
-        from outlast.plugins.attached.spec import parse_grants
+        from outlast._internal.places.attached.attachment import attached_briefly
+        from outlast._internal.places.attached.discovery import discover
+        from outlast._internal.places.attached.spec import parse_grants
 
         allow = parse_grants(("load", *options.allow))
         async with attached_briefly(await discover(options.dsn, None), allow) as cluster:

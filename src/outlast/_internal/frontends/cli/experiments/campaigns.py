@@ -15,14 +15,32 @@ import click
 from click.core import ParameterSource
 
 import outlast
-from outlast._secrets import redacted_command
-from outlast.cli._differences import accept_option, require_acceptance
-from outlast.cli._report_files import check_overwrites
-from outlast.cli.console import ERR, OUT, Reporter
-from outlast.cli.experiments import chaos, drills
-from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
-from outlast.cli.failure import INTERRUPTED
-from outlast.cli.options import (
+from outlast._internal.base.clock import timestamp
+from outlast._internal.base.config import ClusterSpec, DrillSpec, drill_suites, to_document
+from outlast._internal.base.config.document import did_you_mean
+from outlast._internal.base.errors import ConfigError, HistoryError, UnavailableError
+from outlast._internal.base.secrets import redacted_command
+from outlast._internal.base.units import parse_duration_s
+from outlast._internal.drill.run.kept_lab import faults_of, reuse_obstacle
+from outlast._internal.experiments.campaigns.campaign import Campaign, Until
+from outlast._internal.experiments.campaigns.chaos import ALIASES, SCENARIOS
+from outlast._internal.experiments.campaigns.executor import Executor
+from outlast._internal.experiments.campaigns.grid import CELLS_MAX, grid
+from outlast._internal.experiments.campaigns.metrics import serving_metrics
+from outlast._internal.experiments.campaigns.stored_plan import stored_plan
+from outlast._internal.experiments.campaigns.workers import WorkerExecutor, runs_per_core
+from outlast._internal.experiments.suites.suite import load_suite, suite_names
+from outlast._internal.frontends.cli.console import ERR, OUT, Reporter
+from outlast._internal.frontends.cli.differences import accept_option, require_acceptance
+from outlast._internal.frontends.cli.experiments import chaos, drills
+from outlast._internal.frontends.cli.experiments.executors import (
+    LOCAL,
+    executor_option,
+    executors,
+    jobs_option,
+)
+from outlast._internal.frontends.cli.failure import INTERRUPTED
+from outlast._internal.frontends.cli.options import (
     Duration,
     OutputFile,
     RunOptions,
@@ -39,28 +57,15 @@ from outlast.cli.options import (
     set_option,
     set_words,
 )
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json, warn
-from outlast.cli.value_type import ValueType
-from outlast.clock import timestamp
-from outlast.config import ClusterSpec, DrillSpec, drill_suites, to_document
-from outlast.config.document import did_you_mean
-from outlast.errors import ConfigError, HistoryError, UnavailableError
-from outlast.experiments.campaigns._stored_plan import stored_plan
-from outlast.experiments.campaigns.campaign import Campaign, Until
-from outlast.experiments.campaigns.chaos import ALIASES, SCENARIOS
-from outlast.experiments.campaigns.executor import Executor
-from outlast.experiments.campaigns.grid import CELLS_MAX, grid
-from outlast.experiments.campaigns.metrics import serving_metrics
-from outlast.experiments.campaigns.workers import WorkerExecutor, runs_per_core
-from outlast.experiments.suites.suite import load_suite, suite_names
-from outlast.history.campaigns import DRILL, FILE, SYSTEM, CampaignPlan, CampaignStore
-from outlast.hosts.state import new_run_folder, runs_folder
-from outlast.report.campaign import campaign_table, print_campaign
-from outlast.report.campaign_report import campaign_report
-from outlast.report.html.write import write_campaign_page
-from outlast.report.literal import literal_text
-from outlast.run.kept_lab import faults_of, reuse_obstacle
-from outlast.units import parse_duration_s
+from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json, warn
+from outlast._internal.frontends.cli.report_files import check_overwrites
+from outlast._internal.frontends.cli.value_type import ValueType
+from outlast._internal.lab.hosts.state import new_run_folder, runs_folder
+from outlast._internal.results.history.campaigns import DRILL, FILE, SYSTEM, CampaignPlan, CampaignStore
+from outlast._internal.results.report.campaign import campaign_table, print_campaign
+from outlast._internal.results.report.campaign_report import campaign_report
+from outlast._internal.results.report.html.write import write_campaign_page
+from outlast._internal.results.report.literal import literal_text
 
 CHAOS: Final = "chaos"
 RUNS: Final = 10

@@ -9,11 +9,19 @@ from typing import Final, TextIO
 
 import click
 
-from outlast.cli._differences import accept_option
-from outlast.cli._report_files import check_overwrites
-from outlast.cli.console import Reporter
-from outlast.cli.experiments.verdict import show_run
-from outlast.cli.options import (
+from outlast._internal.base.clock import timestamp
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.run.conclude import RunResult
+from outlast._internal.drill.run.drill import run_drill
+from outlast._internal.drill.run.preflight import preflight
+from outlast._internal.drill.run.prepare import PlannedDrill, plan_drill, prepare_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.experiments.campaigns.chaos import ALIASES, SCENARIOS, chaos_drill
+from outlast._internal.frontends.cli.console import Reporter
+from outlast._internal.frontends.cli.differences import accept_option
+from outlast._internal.frontends.cli.experiments.verdict import show_run
+from outlast._internal.frontends.cli.options import (
     Duration,
     RunOptions,
     as_it_is,
@@ -31,19 +39,11 @@ from outlast.cli.options import (
     set_option,
     webhook_option,
 )
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json, write_file
-from outlast.clock import timestamp
-from outlast.clusters import lookup
-from outlast.config import ClusterSpec, load_cluster
-from outlast.errors import ConfigError
-from outlast.experiments.campaigns.chaos import ALIASES, SCENARIOS, chaos_drill
-from outlast.report.junit import junit
-from outlast.routes.registry import outage_model, own_route, with_route
-from outlast.run.conclude import RunResult
-from outlast.run.drill import run_drill
-from outlast.run.preflight import preflight
-from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
-from outlast.run.request import RunRequest
+from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json, write_file
+from outlast._internal.frontends.cli.report_files import check_overwrites
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.routes.registry import outage_model, own_route, with_route
+from outlast._internal.results.report.junit import junit
 
 USUAL: Final = "patroni-3dcs"
 SETTLE_S: Final = 60.0

@@ -12,12 +12,12 @@ from pathlib import Path
 import click
 from click.core import ParameterSource
 
-from outlast.cli.options import RunOptions
-from outlast.cli.output import warn
-from outlast.config import ClusterSpec, load_cluster, split_overrides
-from outlast.errors import ConfigError
-from outlast.experiments.drill_formats import DRILL_FORMATS, ForeignDrill, format_of
-from outlast.plugins.monitoring.services import with_monitoring
+from outlast._internal.base.config import ClusterSpec, load_cluster, split_overrides
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.experiments.drill_formats import DRILL_FORMATS, ForeignDrill, format_of
+from outlast._internal.frontends.cli.options import RunOptions
+from outlast._internal.frontends.cli.output import warn
+from outlast._internal.monitoring.services import with_monitoring
 
 
 @dataclass(frozen=True, slots=True)

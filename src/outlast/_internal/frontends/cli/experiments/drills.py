@@ -11,22 +11,35 @@ from typing import Final
 
 import click
 
-from outlast.checkers.base import worst
-from outlast.cli._differences import accept_option
-from outlast.cli._report_files import check_outputs
-from outlast.cli.console import ERR, OUT, Reporter
-from outlast.cli.experiments._drill_options import DrillOptions as DrillOptions
-from outlast.cli.experiments._drill_options import (
+from outlast._internal.base.config import ClusterSpec, DrillSpec, split_overrides
+from outlast._internal.base.config.document import Document
+from outlast._internal.base.config.loader import NEEDS_PLACE, drill_document, load_drill_to_run
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, UnavailableError, UnsuitableError
+from outlast._internal.drill.run.conclude import RunResult
+from outlast._internal.drill.run.drill import run_drill
+from outlast._internal.drill.run.kept_lab import KEPT_LAB
+from outlast._internal.drill.run.manual_drill import BY_HAND, by_hand_drill
+from outlast._internal.drill.run.prepare import PlannedDrill, prepare_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.drill.workloads.programs import RunsProgram
+from outlast._internal.experiments.drill_formats import format_of
+from outlast._internal.experiments.single_drill import plan_requested
+from outlast._internal.frontends.cli.console import ERR, OUT, Reporter
+from outlast._internal.frontends.cli.differences import accept_option
+from outlast._internal.frontends.cli.experiments.by_dsn import allow_option, attaching, dsn_option
+from outlast._internal.frontends.cli.experiments.drill_options import DrillOptions as DrillOptions
+from outlast._internal.frontends.cli.experiments.drill_options import (
     alerts_cluster,
     check_alerts_options,
     check_dry_run_options,
     read_foreign,
 )
-from outlast.cli.experiments._program_overrides import with_program
-from outlast.cli.experiments.by_dsn import allow_option, attaching, dsn_option
-from outlast.cli.experiments.verdict import show_run
-from outlast.cli.lab import live_view
-from outlast.cli.options import (
+from outlast._internal.frontends.cli.experiments.program_overrides import with_program
+from outlast._internal.frontends.cli.experiments.verdict import show_run
+from outlast._internal.frontends.cli.lab import live_view
+from outlast._internal.frontends.cli.options import (
     HTTP_KEY,
     OutputFile,
     RunOptions,
@@ -49,31 +62,18 @@ from outlast.cli.options import (
     set_option,
     webhook_option,
 )
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
-from outlast.clusters import lookup
-from outlast.config import ClusterSpec, DrillSpec, split_overrides
-from outlast.config.document import Document
-from outlast.config.loader import NEEDS_PLACE, drill_document, load_drill_to_run
-from outlast.errors import ConfigError, UnavailableError, UnsuitableError
-from outlast.experiments.drill_formats import format_of
-from outlast.experiments.single_drill import plan_requested
-from outlast.history.documents import JSON
-from outlast.history.store import load_run
-from outlast.hosts._program_folders import PROGRAM_PATHS
-from outlast.report.junit import junit
-from outlast.report.run_report import RunReport
-from outlast.report.suite_report import CodeCheckReport
-from outlast.report.tap import tap
-from outlast.report.terminal import print_brief
-from outlast.run.conclude import RunResult
-from outlast.run.drill import run_drill
-from outlast.run.kept_lab import KEPT_LAB
-from outlast.run.manual_drill import BY_HAND, by_hand_drill
-from outlast.run.prepare import PlannedDrill, prepare_drill
-from outlast.run.request import RunRequest
-from outlast.systems._startup import ONLY_OWN_CLIENTS
-from outlast.workloads import WORKLOADS
-from outlast.workloads._programs import RunsProgram
+from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
+from outlast._internal.frontends.cli.report_files import check_outputs
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.program_folders import PROGRAM_PATHS
+from outlast._internal.lab.interfaces.startup import ONLY_OWN_CLIENTS
+from outlast._internal.results.checkers.base import worst
+from outlast._internal.results.history.store import load_run
+from outlast._internal.results.report.junit import junit
+from outlast._internal.results.report.run_report import RunReport
+from outlast._internal.results.report.suite_report import CodeCheckReport
+from outlast._internal.results.report.tap import tap
+from outlast._internal.results.report.terminal import print_brief
 
 ALERTS: Final = "alerts"
 
@@ -110,7 +110,7 @@ def _given_program() -> list[str]:
 def _receive_files(_context: click.Context, _option: click.Parameter, file: str | None) -> None:
     if file is not None:
         # Imported here, because only the drills that an assessment starts pass --packed.
-        from outlast.plugins._stack.known_stacks import receive
+        from outlast._internal.places.as_written.reading.known_stacks import receive
 
         receive(Path(file))
 
@@ -232,7 +232,7 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
                 say("")
             show_run(reports[-1])
     if options.html_file is not None:
-        from outlast.report.html import write_page
+        from outlast._internal.results.report.html import write_page
 
         write_page(Path(options.html_file), [(load_run(store), store) for store in stores])
         ERR.print(f"written: {options.html_file}", markup=False)
@@ -292,7 +292,7 @@ async def _foreign(names: Sequence[str], suffix: str, options: DrillOptions) -> 
 
 
 async def _dry_run(names: Sequence[str], options: DrillOptions, overrides: Sequence[str]) -> int:
-    from outlast.plugins.attached.dry_run import dry_run
+    from outlast._internal.places.attached.dry_run import dry_run
 
     cluster = lookup.attach(options.lab, lookup.LOOK)
     lines: list[str] = []
@@ -312,8 +312,8 @@ async def _dry_run(names: Sequence[str], options: DrillOptions, overrides: Seque
 
 
 async def _alerts(options: DrillOptions, overrides: Sequence[str]) -> int:
-    from outlast.cli.experiments.alerts import drill_alerts, print_alerts
-    from outlast.plugins.monitoring.rule_file import read_rule_file
+    from outlast._internal.frontends.cli.experiments.alerts import drill_alerts, print_alerts
+    from outlast._internal.monitoring.rule_file import read_rule_file
 
     if options.junit_file is not None:
         raise ConfigError(f"--junit cannot be used with the {ALERTS} drill", hint="use --json instead")

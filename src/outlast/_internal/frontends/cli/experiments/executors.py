@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.errors import ConfigError
-from outlast.extras import require
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.extras import require
 
 if TYPE_CHECKING:
-    from outlast.experiments.campaigns.executor import Executor
+    from outlast._internal.experiments.campaigns.executor import Executor
 
 LOCAL: Final = "local"
 _DASK_SCHEMES: Final = {"dask": "tcp", "dask+tls": "tls"}
@@ -42,7 +42,7 @@ async def executors(where: str, jobs: int | None) -> AsyncIterator[Callable[[Pat
     """
     if where == LOCAL:
         # Imported here, so that a command that starts no runs (--review-only) does not load the executor.
-        from outlast.experiments.campaigns.executor import LocalExecutor
+        from outlast._internal.experiments.campaigns.executor import LocalExecutor
 
         yield partial(LocalExecutor, jobs)
         return
@@ -56,7 +56,7 @@ async def executors(where: str, jobs: int | None) -> AsyncIterator[Callable[[Pat
     ):
         raise ConfigError(f"{port[1]!r} is not a port number", key="--executor", hint="use dask://HOST:PORT")
     require("dask")
-    from outlast.experiments.campaigns.dask_executor import DaskExecutor, connected
+    from outlast._internal.experiments.campaigns.dask_executor import DaskExecutor, connected
 
     # Silence Dask's logging, because Outlast reports a lost connection itself.
     for logger in ("distributed", "distributed.client"):

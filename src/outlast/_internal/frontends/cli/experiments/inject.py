@@ -9,8 +9,17 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.checkers.base import Verdict
-from outlast.cli.options import (
+from outlast._internal.base.config.document import parse_value
+from outlast._internal.base.config.target_lists import join_targets
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.base.timeout_scaling import scaled, unscaled
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import Injection, with_defaults
+from outlast._internal.drill.faults.fast_forward import unavailable_reason
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.faults.target_validation import check_injection
+from outlast._internal.drill.run.injections import Injections
+from outlast._internal.frontends.cli.options import (
     Duration,
     RunOptions,
     collect,
@@ -19,26 +28,17 @@ from outlast.cli.options import (
     lab_option,
     seed_option,
 )
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say
-from outlast.clusters import lookup
-from outlast.clusters._restart import start_on_request
-from outlast.config.document import parse_value
-from outlast.config.target_lists import join_targets
-from outlast.errors import ConfigError, HostError
-from outlast.faults import journal
-from outlast.faults.base import Injection, with_defaults
-from outlast.faults.fast_forward import unavailable_reason
-from outlast.faults.registry import fault
-from outlast.faults.target_validation import check_injection
-from outlast.history.history import means
-from outlast.run.injections import Injections
-from outlast.systems.base import Cluster
-from outlast.systems.safety import Reservable, adapted, in_use
-from outlast.systems.wait import wait_until_ready
-from outlast.timeout_scaling import scaled, unscaled
+from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json, say
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters.restart import start_on_request
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.safety import Reservable, adapted, in_use
+from outlast._internal.lab.interfaces.wait import wait_until_ready
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.history import means
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 HOLD_S: Final = 30.0
 
@@ -136,7 +136,7 @@ async def heal(lab: str | None, wait: float, as_json: bool) -> int:
     This also starts every stopped server whose host is powered on, regardless of why it stopped.
     """
     # Imported here, so that `outlast inject` does not have to load Rich.
-    from outlast.cli.console import ERR, Reporter
+    from outlast._internal.frontends.cli.console import ERR, Reporter
 
     if click.get_current_context().get_parameter_source("wait") is not click.core.ParameterSource.DEFAULT:
         # On a busy machine, timeouts are multiplied by a factor. Divide by it here, so that an explicit --wait is

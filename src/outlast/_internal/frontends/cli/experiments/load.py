@@ -9,11 +9,26 @@ from typing import Final
 
 import click
 
-from outlast.cli._differences import accept_option
-from outlast.cli.console import Reporter
-from outlast.cli.experiments.by_dsn import attaching, dsn_option
-from outlast.cli.experiments.verdict import show_run
-from outlast.cli.options import (
+from outlast._internal.base.config import DrillSpec, WorkloadSpec
+from outlast._internal.base.config.document import did_you_mean
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.units import parse_rate_per_s
+from outlast._internal.drill.run.conclude import RunResult
+from outlast._internal.drill.run.drill import run_drill
+from outlast._internal.drill.run.external_load import (
+    DEFAULT_PROTOCOL,
+    PROTOCOLS,
+    ExternalEndpoint,
+    load_external,
+)
+from outlast._internal.drill.run.prepare import plan_drill, prepare_drill
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.frontends.cli.console import Reporter
+from outlast._internal.frontends.cli.differences import accept_option
+from outlast._internal.frontends.cli.experiments.by_dsn import attaching, dsn_option
+from outlast._internal.frontends.cli.experiments.verdict import show_run
+from outlast._internal.frontends.cli.options import (
     Duration,
     RunOptions,
     collect,
@@ -23,21 +38,11 @@ from outlast.cli.options import (
     route_option,
     seed_option,
 )
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json
-from outlast.clusters import lookup
-from outlast.config import DrillSpec, WorkloadSpec
-from outlast.config.document import did_you_mean
-from outlast.errors import ConfigError
-from outlast.history.access import counted_once, reads, without_probes, writes
-from outlast.history.op import Outcome
-from outlast.run.conclude import RunResult
-from outlast.run.drill import run_drill
-from outlast.run.external_load import DEFAULT_PROTOCOL, PROTOCOLS, ExternalEndpoint, load_external
-from outlast.run.prepare import plan_drill, prepare_drill
-from outlast.run.request import RunRequest
-from outlast.systems.safety import in_use
-from outlast.units import parse_rate_per_s
-from outlast.workloads import WORKLOADS
+from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.interfaces.safety import in_use
+from outlast._internal.results.history.access import counted_once, reads, without_probes, writes
+from outlast._internal.results.history.op import Outcome
 
 
 @dataclass(frozen=True, slots=True)

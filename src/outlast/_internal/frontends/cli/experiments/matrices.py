@@ -7,10 +7,14 @@ from typing import Final
 
 import click
 
-from outlast.cli._differences import accept_option
-from outlast.cli._report_files import check_outputs
-from outlast.cli.console import OUT, Reporter
-from outlast.cli.options import (
+from outlast._internal.base.config import preset_names, split_overrides
+from outlast._internal.base.config.traits import traits_of
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.former_name import is_former_command
+from outlast._internal.experiments.campaigns.matrix import LAB, MatrixPlan, run_matrix
+from outlast._internal.frontends.cli.console import OUT, Reporter
+from outlast._internal.frontends.cli.differences import accept_option
+from outlast._internal.frontends.cli.options import (
     RunOptions,
     as_it_is,
     check_sets_agree,
@@ -21,16 +25,12 @@ from outlast.cli.options import (
     set_option,
     set_words,
 )
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json
-from outlast.cli.results.stored_runs import write_matrix
-from outlast.config import preset_names, split_overrides
-from outlast.config.traits import traits_of
-from outlast.errors import ConfigError
-from outlast.experiments.campaigns.matrix import LAB, MatrixPlan, run_matrix
-from outlast.former_name import is_former_command
-from outlast.report.matrix import print_matrix
-from outlast.report.matrix_report import CellReport
-from outlast.systems.registry import system_names
+from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json
+from outlast._internal.frontends.cli.report_files import check_outputs
+from outlast._internal.frontends.cli.results.stored_runs import write_matrix
+from outlast._internal.lab.interfaces.registry import system_names
+from outlast._internal.results.report.matrix import print_matrix
+from outlast._internal.results.report.matrix_report import CellReport
 
 PROFILES: Final = ("default", "fast")
 FORMER_SYSTEMS: Final = "patroni,pg_auto_failover,streaming,pgpool"

@@ -6,11 +6,11 @@ import json
 import shutil
 from collections.abc import Sequence
 
-from outlast.cli.options import HTTP_KEY
-from outlast.config.loader import drill_document
-from outlast.config.overrides import parse_override
-from outlast.errors import ConfigError
-from outlast.run.manual_drill import BY_HAND
+from outlast._internal.base.config.loader import drill_document
+from outlast._internal.base.config.overrides import parse_override
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.run.manual_drill import BY_HAND
+from outlast._internal.frontends.cli.options import HTTP_KEY
 
 
 def with_program(

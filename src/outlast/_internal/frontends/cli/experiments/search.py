@@ -13,12 +13,18 @@ from typing import Final
 import click
 from click.core import ParameterSource
 
-from outlast.cli._differences import accept_option, require_acceptance
-from outlast.cli.console import OUT, Reporter
-from outlast.cli.experiments.executors import executor_option, executors, jobs_option
-from outlast.cli.experiments.search_options import SearchOptions
-from outlast.cli.failure import INTERRUPTED
-from outlast.cli.options import (
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.registry import default_system
+from outlast._internal.base.wording import plural
+from outlast._internal.drill.run.lookup import run_reference
+from outlast._internal.experiments.campaigns.search import Explorer, FaultSpace, ScheduleSearch
+from outlast._internal.frontends.cli.console import OUT, Reporter
+from outlast._internal.frontends.cli.differences import accept_option, require_acceptance
+from outlast._internal.frontends.cli.experiments.executors import executor_option, executors, jobs_option
+from outlast._internal.frontends.cli.experiments.search_options import SearchOptions
+from outlast._internal.frontends.cli.failure import INTERRUPTED
+from outlast._internal.frontends.cli.options import (
     Duration,
     OutputFile,
     bin_option,
@@ -28,16 +34,10 @@ from outlast.cli.options import (
     seed_option,
     set_option,
 )
-from outlast.cli.output import EXIT_CODES, print_json, run_async
-from outlast.clusters.lifecycle import dry_lab
-from outlast.config import load_cluster
-from outlast.errors import ConfigError
-from outlast.experiments.campaigns.search import Explorer, FaultSpace, ScheduleSearch
-from outlast.history.wording import plural
-from outlast.hosts.state import new_run_folder, runs_folder
-from outlast.registry import default_system
-from outlast.report.lines import Lines
-from outlast.run.lookup import run_reference
+from outlast._internal.frontends.cli.output import EXIT_CODES, print_json, run_async
+from outlast._internal.lab.clusters.lifecycle import dry_lab
+from outlast._internal.lab.hosts.state import new_run_folder, runs_folder
+from outlast._internal.results.report.lines import Lines
 
 REAL_RUNS_MAX: Final = 100_000
 SIMULATED_RUNS_MAX: Final = 1_000_000_000
@@ -122,7 +122,7 @@ def search(options: SearchOptions) -> int:
             raise ConfigError(f"must be at most {REAL_RUNS_MAX:,} without --simulate", key="--runs")
         return run_async(_search_labs(options))
     # Imported here, because a search on real labs does not need the simulator.
-    from outlast.cli.experiments import simulated_search
+    from outlast._internal.frontends.cli.experiments import simulated_search
 
     if options.batch is not None:
         return simulated_search.work_on_batch(options.batch)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from outlast.cli.experiments.executors import LOCAL
-from outlast.cli.options import RunOptions
+from outlast._internal.frontends.cli.experiments.executors import LOCAL
+from outlast._internal.frontends.cli.options import RunOptions
 
 
 @dataclass(frozen=True, slots=True)

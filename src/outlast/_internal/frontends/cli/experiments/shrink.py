@@ -12,23 +12,28 @@ from typing import Final, cast
 
 import click
 
-from outlast._secrets import HIDDEN
-from outlast.checkers.overload import is_by_time
-from outlast.cli.console import Reporter
-from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
-from outlast.cli.options import OutputFile, collect, json_option, seed_option
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
-from outlast.cli.results.stored_runs import find_store
-from outlast.config._unstated import UNSTATED, without_keys
-from outlast.config.loader import stored_drill
-from outlast.config.stored import stored_cluster
-from outlast.errors import ConfigError
-from outlast.experiments.campaigns.shrink import Repeats, Reproducer, Shrinker, Tally, suspects
-from outlast.history.documents import JSON
-from outlast.history.store import RunDocument, load_run
-from outlast.history.wording import plural
-from outlast.hosts.state import new_run_folder, runs_folder
-from outlast.run.lookup import run_reference
+from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.base.config.stored import stored_cluster
+from outlast._internal.base.config.unstated import UNSTATED, without_keys
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.secrets import HIDDEN
+from outlast._internal.base.wording import plural
+from outlast._internal.drill.run.lookup import run_reference
+from outlast._internal.experiments.campaigns.shrink import Repeats, Reproducer, Shrinker, Tally, suspects
+from outlast._internal.frontends.cli.console import Reporter
+from outlast._internal.frontends.cli.experiments.executors import (
+    LOCAL,
+    executor_option,
+    executors,
+    jobs_option,
+)
+from outlast._internal.frontends.cli.options import OutputFile, collect, json_option, seed_option
+from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
+from outlast._internal.frontends.cli.results.stored_runs import find_store
+from outlast._internal.lab.hosts.state import new_run_folder, runs_folder
+from outlast._internal.results.checkers.overload import is_by_time
+from outlast._internal.results.history.store import RunDocument, load_run
 
 REPEATS_MAX: Final = 100
 NAME_CHARS: Final = 50

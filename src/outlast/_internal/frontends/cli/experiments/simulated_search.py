@@ -16,29 +16,29 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.cli.console import Reporter
-from outlast.cli.experiments.executors import LOCAL, executors
-from outlast.cli.experiments.search_options import SearchOptions
-from outlast.cli.failure import INTERRUPTED, OUR_FAULT
-from outlast.cli.output import EXIT_CODES, print_json, say, write_file
-from outlast.clusters.spec_refusal import spec_refusal
-from outlast.config import ClusterSpec, DrillSpec, load_cluster
-from outlast.config.document import read_text
-from outlast.config.writing import written_drill
-from outlast.errors import ConfigError, OutlastError
-from outlast.experiments.simulated.batch import BATCH_JSON, RESULT_JSON, run_batch, simulation
-from outlast.experiments.simulated.findings import HEADINGS, scenario_drill
-from outlast.experiments.simulated.search import (
+from outlast._internal.base.config import ClusterSpec, DrillSpec, load_cluster
+from outlast._internal.base.config.document import read_text
+from outlast._internal.base.config.writing import written_drill
+from outlast._internal.base.errors import ConfigError, OutlastError
+from outlast._internal.base.registry import default_system
+from outlast._internal.base.wording import plural
+from outlast._internal.experiments.simulated.batch import BATCH_JSON, RESULT_JSON, run_batch, simulation
+from outlast._internal.experiments.simulated.findings import HEADINGS, scenario_drill
+from outlast._internal.experiments.simulated.search import (
     BatchExecutor,
     SearchLimits,
     SimulatedSearch,
     SimulatedSearchResult,
     Suspect,
 )
-from outlast.history.wording import plural
-from outlast.hosts.state import new_run_folder
-from outlast.registry import default_system
-from outlast.systems.simulation import SimulatedRun, SimulationError
+from outlast._internal.frontends.cli.console import Reporter
+from outlast._internal.frontends.cli.experiments.executors import LOCAL, executors
+from outlast._internal.frontends.cli.experiments.search_options import SearchOptions
+from outlast._internal.frontends.cli.failure import INTERRUPTED, OUR_FAULT
+from outlast._internal.frontends.cli.output import EXIT_CODES, print_json, say, write_file
+from outlast._internal.lab.clusters.spec_refusal import spec_refusal
+from outlast._internal.lab.hosts.state import new_run_folder
+from outlast._internal.lab.interfaces.simulation import SimulatedRun, SimulationError
 
 SUSPECTED: Final = EXIT_CODES["unknown"]
 DEFAULT_S: Final = 120.0
@@ -89,7 +89,7 @@ def replay(options: SearchOptions, what: str) -> int:
         spec, seed = _cluster(options), int(what)
     else:
         # Imported here, because only the replay of a drill needs this module.
-        from outlast.cli.experiments.drills import plan
+        from outlast._internal.frontends.cli.experiments.drills import plan
 
         planned, spec = plan(what, options, options.overrides())
         drill, seed = planned.drill, options.seed

@@ -10,13 +10,14 @@ from typing import Final
 
 import click
 
-from outlast.checkers.base import Verdict
-from outlast.cli._differences import accept_option
-from outlast.cli._report_files import check_overwrites
-from outlast.cli.console import ERR
-from outlast.cli.experiments.by_dsn import allow_option, attaching, dsn_option
-from outlast.cli.experiments.verdict import show_run
-from outlast.cli.options import (
+from outlast._internal.base.config import ClusterSpec, load_cluster, split_overrides
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError, HistoryError, UnavailableError
+from outlast._internal.frontends.cli.console import ERR
+from outlast._internal.frontends.cli.differences import accept_option
+from outlast._internal.frontends.cli.experiments.by_dsn import allow_option, attaching, dsn_option
+from outlast._internal.frontends.cli.experiments.verdict import show_run
+from outlast._internal.frontends.cli.options import (
     Duration,
     RunOptions,
     as_it_is,
@@ -33,18 +34,17 @@ from outlast.cli.options import (
     seed_option,
     set_option,
 )
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json, write_file
-from outlast.clusters import lifecycle, lookup
-from outlast.config import ClusterSpec, load_cluster, split_overrides
-from outlast.errors import ClusterError, HistoryError, UnavailableError
-from outlast.history.documents import JSON
-from outlast.plugins.postgres.soak.log_files import Diary
-from outlast.plugins.postgres.soak.plan import NAME, SoakTimes, check_settings, promotable, rotation
-from outlast.plugins.postgres.soak.runner import Director
-from outlast.report.junit import junit
-from outlast.report.literal import literal_text
-from outlast.report.run_report import RunReport
-from outlast.systems.base import Cluster, HasCandidates, HasPrimary, HasServers, Switchable
+from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json, write_file
+from outlast._internal.frontends.cli.report_files import check_overwrites
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.interfaces.base import Cluster, HasCandidates, HasPrimary, HasServers, Switchable
+from outlast._internal.postgres.soak.log_files import Diary
+from outlast._internal.postgres.soak.plan import NAME, SoakTimes, check_settings, promotable, rotation
+from outlast._internal.postgres.soak.runner import Director
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.report.junit import junit
+from outlast._internal.results.report.literal import literal_text
+from outlast._internal.results.report.run_report import RunReport
 
 PLAIN_EVERY: Final = 10
 """If stderr is not a terminal, only one in this many progress lines is printed."""

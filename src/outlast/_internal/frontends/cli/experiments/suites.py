@@ -8,10 +8,12 @@ from typing import Final
 
 import click
 
-from outlast.cli._differences import accept_option
-from outlast.cli._report_files import check_outputs
-from outlast.cli.console import ERR, OUT, Reporter
-from outlast.cli.options import (
+from outlast._internal.base.config import split_overrides
+from outlast._internal.experiments.suites.applicability import nothing_to_run
+from outlast._internal.experiments.suites.suite import load_suite, run_suite
+from outlast._internal.frontends.cli.console import ERR, OUT, Reporter
+from outlast._internal.frontends.cli.differences import accept_option
+from outlast._internal.frontends.cli.options import (
     RunOptions,
     as_it_is,
     bin_option,
@@ -29,20 +31,25 @@ from outlast.cli.options import (
     seed_option,
     set_option,
 )
-from outlast.cli.output import EXIT_CODES, MANNER, asynchronous, print_json, say, write_file
-from outlast.config import split_overrides
-from outlast.experiments.suites._applicability import nothing_to_run
-from outlast.experiments.suites.suite import load_suite, run_suite
-from outlast.history.store import load_run
-from outlast.plugins.postgres.workloads.drivers.kit import KIT
-from outlast.plugins.postgres.workloads.drivers.scorecard import print_scorecard, scorecard
-from outlast.plugins.postgres.workloads.drivers.scorecard_page import write_scorecard_page
-from outlast.report.html.write import write_page
-from outlast.report.junit import junit
-from outlast.report.literal import literal_text
-from outlast.report.run_report import RunReport
-from outlast.report.suite_report import MemberReport, SkippedReport, SuiteReport
-from outlast.report.terminal import print_brief, print_run, print_suite_verdict
+from outlast._internal.frontends.cli.output import (
+    EXIT_CODES,
+    MANNER,
+    asynchronous,
+    print_json,
+    say,
+    write_file,
+)
+from outlast._internal.frontends.cli.report_files import check_outputs
+from outlast._internal.postgres.workloads.drivers.kit import KIT
+from outlast._internal.postgres.workloads.drivers.scorecard import print_scorecard, scorecard
+from outlast._internal.postgres.workloads.drivers.scorecard_page import write_scorecard_page
+from outlast._internal.results.history.store import load_run
+from outlast._internal.results.report.html.write import write_page
+from outlast._internal.results.report.junit import junit
+from outlast._internal.results.report.literal import literal_text
+from outlast._internal.results.report.run_report import RunReport
+from outlast._internal.results.report.suite_report import MemberReport, SkippedReport, SuiteReport
+from outlast._internal.results.report.terminal import print_brief, print_run, print_suite_verdict
 
 
 @dataclass(frozen=True, slots=True)

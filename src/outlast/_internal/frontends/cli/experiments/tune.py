@@ -13,20 +13,17 @@ from typing import Any, Final
 
 import click
 
-from outlast._secrets import secrets_in
-from outlast.cli._differences import accept_option, require_acceptance
-from outlast.cli.console import Reporter
-from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
-from outlast.cli.options import Duration, OutputFile, collect, json_option, seed_option, set_option
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
-from outlast.config import ClusterSpec, load_cluster, preset_names, to_document
-from outlast.config.document import did_you_mean
-from outlast.config.writing import written, yaml_text
-from outlast.errors import ConfigError
-from outlast.experiments.campaigns.executor import together
-from outlast.experiments.campaigns.grid import grid
-from outlast.experiments.campaigns.timings import Timing, knob_of, timings_within
-from outlast.experiments.campaigns.tune import (
+from outlast._internal.base.config import ClusterSpec, load_cluster, preset_names, to_document
+from outlast._internal.base.config.document import did_you_mean
+from outlast._internal.base.config.writing import written, yaml_text
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.secrets import secrets_in
+from outlast._internal.base.units import parse_duration_s
+from outlast._internal.experiments.campaigns.executor import together
+from outlast._internal.experiments.campaigns.grid import grid
+from outlast._internal.experiments.campaigns.timings import Timing, knob_of, timings_within
+from outlast._internal.experiments.campaigns.tune import (
     DISTURBANCES,
     Tolerance,
     Tuner,
@@ -34,10 +31,25 @@ from outlast.experiments.campaigns.tune import (
     pareto_front,
     recommended,
 )
-from outlast.history.documents import JSON
-from outlast.hosts.state import new_run_folder
-from outlast.systems import registry as system_registry
-from outlast.units import parse_duration_s
+from outlast._internal.frontends.cli.console import Reporter
+from outlast._internal.frontends.cli.differences import accept_option, require_acceptance
+from outlast._internal.frontends.cli.experiments.executors import (
+    LOCAL,
+    executor_option,
+    executors,
+    jobs_option,
+)
+from outlast._internal.frontends.cli.options import (
+    Duration,
+    OutputFile,
+    collect,
+    json_option,
+    seed_option,
+    set_option,
+)
+from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
+from outlast._internal.lab.hosts.state import new_run_folder
+from outlast._internal.lab.interfaces import registry as system_registry
 
 BAR_CHARS: Final = 24
 

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from outlast.cli.console import OUT
-from outlast.cli.output import MANNER
-from outlast.report.lines import Lines
-from outlast.report.run_report import RunReport
-from outlast.report.terminal import print_run, print_verdict
-from outlast.run.lookup import run_reference
+from outlast._internal.drill.run.lookup import run_reference
+from outlast._internal.frontends.cli.console import OUT
+from outlast._internal.frontends.cli.output import MANNER
+from outlast._internal.results.report.lines import Lines
+from outlast._internal.results.report.run_report import RunReport
+from outlast._internal.results.report.terminal import print_run, print_verdict
 
 
 def show_run(run: RunReport, *more: tuple[str, str]) -> None:

@@ -11,36 +11,36 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 from psycopg.conninfo import make_conninfo
 
-from outlast.cli.console import Reporter
-from outlast.cli.experiments.by_dsn import allow_option
-from outlast.cli.lab.node_lines import headline, print_nodes
-from outlast.cli.options import OutputFile, json_option, lab_option
-from outlast.cli.output import asynchronous, print_json, say
-from outlast.clusters import lookup
-from outlast.config.document import read_document
-from outlast.config.serialise import to_document
-from outlast.errors import ClusterError, ConfigError
-from outlast.hosts.attached.transport import SSH, MachineAccess
-from outlast.plugins.attached.api_tls import TLS_KEYS, ApiTls
-from outlast.plugins.attached.attachment import amended, as_observed, over_ssh, read_file, write_file
-from outlast.plugins.attached.attachment import attach as write_down
-from outlast.plugins.attached.attachment import detach as forget
-from outlast.plugins.attached.compose import discover_project
-from outlast.plugins.attached.compose_lab import attach_project
-from outlast.plugins.attached.discovery import discover, discover_on_platform
-from outlast.plugins.attached.file_update import StatedOptions, earlier_file, update_file
-from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
-from outlast.plugins.attached.managers import NO_MANAGER, URL
-from outlast.plugins.attached.platforms import PlatformRequest, platform_of
-from outlast.plugins.attached.spec import AttachedSpec, parse_grants
-from outlast.plugins.attached.spec import attached as attached_spec
-from outlast.plugins.attached.sync_mode import UNKNOWN
-from outlast.plugins.postgres.servers.restricted_functions import missing_figures
+from outlast._internal.base.config.document import read_document
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.frontends.cli.console import Reporter
+from outlast._internal.frontends.cli.experiments.by_dsn import allow_option
+from outlast._internal.frontends.cli.lab.node_lines import headline, print_nodes
+from outlast._internal.frontends.cli.options import OutputFile, json_option, lab_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json, say
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.attached.transport import SSH, MachineAccess
+from outlast._internal.places.attached.api_tls import TLS_KEYS, ApiTls
+from outlast._internal.places.attached.attachment import amended, as_observed, over_ssh, read_file, write_file
+from outlast._internal.places.attached.attachment import attach as write_down
+from outlast._internal.places.attached.attachment import detach as forget
+from outlast._internal.places.attached.compose import discover_project
+from outlast._internal.places.attached.compose_lab import attach_project
+from outlast._internal.places.attached.discovery import discover, discover_on_platform
+from outlast._internal.places.attached.file_update import StatedOptions, earlier_file, update_file
+from outlast._internal.places.attached.guarded import AttachedCluster, attached_cluster
+from outlast._internal.places.attached.managers import NO_MANAGER, URL
+from outlast._internal.places.attached.platforms import PlatformRequest, platform_of
+from outlast._internal.places.attached.spec import AttachedSpec, parse_grants
+from outlast._internal.places.attached.spec import attached as attached_spec
+from outlast._internal.places.attached.sync_mode import UNKNOWN
+from outlast._internal.postgres.servers.restricted_functions import missing_figures
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.cli.lab.attach")
 
 SUFFIXES: Final = (".yaml", ".yml", ".json", ".toml")
 _KUBERNETES_OPTIONS: Final = {
@@ -179,7 +179,7 @@ def _ssh_hosts(sources: Sequence[str], flags: Mapping[str, Any], ssh: str | None
     if ssh is not None:
         raise ConfigError(f"cannot be used with {SSH}", key="--ssh", hint=f"write {SSH}{ssh}@HOST,HOST,…")
     # Imported here, because only ssh:// sources need the configuration file parsers.
-    from outlast.plugins.attached._ssh.discovery import hosts_in
+    from outlast._internal.places.attached.ssh.discovery import hosts_in
 
     options = ("-oConnectTimeout=15", *(("-F", str(Path(config).absolute())) if config else ()))
     return [MachineAccess(via, sudo=sudo, ssh_options=options) for via in hosts_in(sources)]
@@ -195,8 +195,8 @@ async def _from_hosts(
     quiet: bool,
 ) -> tuple[AttachedSpec, Path]:
     """Discover a cluster over SSH and save it. Return its spec and the path of the saved file."""
-    from outlast.plugins.attached._ssh.discovery import discover_hosts
-    from outlast.plugins.attached._ssh.logins import stated_login
+    from outlast._internal.places.attached.ssh.discovery import discover_hosts
+    from outlast._internal.places.attached.ssh.logins import stated_login
 
     with Reporter("attach") as progress:
         progress(f"reading {len(accesses)} hosts")

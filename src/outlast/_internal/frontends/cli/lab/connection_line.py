@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import shlex
 
-from outlast.hosts import certificates
-from outlast.systems._sealed_hosts import entry_ports
-from outlast.systems.base import Cluster, ClusterView, HasServers
+from outlast._internal.lab.hosts import certificates
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView, HasServers
+from outlast._internal.lab.interfaces.sealed_hosts import entry_ports
 
 _SERVERS = ("primary", "standby", "read-only")
 

@@ -6,10 +6,10 @@ from typing import Final
 
 import click
 
-from outlast.cli.options import json_option, lab_option
-from outlast.cli.output import print_json, say
-from outlast.clusters import lookup
-from outlast.systems import credentials as lab_credentials
+from outlast._internal.frontends.cli.options import json_option, lab_option
+from outlast._internal.frontends.cli.output import print_json, say
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.interfaces import credentials as lab_credentials
 
 
 @click.command()

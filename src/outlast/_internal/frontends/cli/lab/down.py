@@ -6,16 +6,16 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.cli.conventions import takes_precedence
-from outlast.cli.options import json_option, lab_option
-from outlast.cli.output import asynchronous, print_json, say
-from outlast.clusters import lookup
-from outlast.clusters.removal import take_down
-from outlast.errors import ConfigError
-from outlast.hosts.state import SCRATCH_PROJECT, STARTED_PROJECT
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.frontends.cli.conventions import takes_precedence
+from outlast._internal.frontends.cli.options import json_option, lab_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json, say
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters.removal import take_down
+from outlast._internal.lab.hosts.state import SCRATCH_PROJECT, STARTED_PROJECT
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 
 @click.command()

@@ -9,14 +9,14 @@ from typing import Final
 
 import click
 
-from outlast.cli.options import ProgramCommand, json_option, lab_option
-from outlast.cli.output import asynchronous, print_json
-from outlast.clusters import lookup
-from outlast.errors import ConfigError, HostError, UnavailableError
-from outlast.hosts.agent import syscalls
-from outlast.hosts.agent.programs import minimal_env, psql_env
-from outlast.hosts.base import Program
-from outlast.plugins.postgres.builds._clients import lab_build
+from outlast._internal.base.errors import ConfigError, HostError, UnavailableError
+from outlast._internal.frontends.cli.options import ProgramCommand, json_option, lab_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.agent import syscalls
+from outlast._internal.lab.hosts.agent.programs import minimal_env, psql_env
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.postgres.builds.clients import lab_build
 
 
 @click.command(name="exec", cls=ProgramCommand)

@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from outlast.cli.output import say
-from outlast.clusters.service_registry import log_files
-from outlast.systems.base import Cluster
+from outlast._internal.frontends.cli.output import say
+from outlast._internal.lab.clusters.service_registry import log_files
+from outlast._internal.lab.interfaces.base import Cluster
 
 LOOK_S: Final = 0.2
 READ_BYTES_MAX: Final = 1 << 20

@@ -5,15 +5,15 @@ from __future__ import annotations
 from dataclasses import asdict
 from typing import TYPE_CHECKING
 
-from outlast.cli.console import OUT, table
-from outlast.cli.lab.node_lines import shown_role
-from outlast.cli.output import print_json, say
-from outlast.plugins.postgres.servers.failover_cost import ExpectedLoss
-from outlast.plugins.postgres.servers.foreign_cluster import ForeignCluster, look
-from outlast.report.literal import literal_text
+from outlast._internal.frontends.cli.console import OUT, table
+from outlast._internal.frontends.cli.lab.node_lines import shown_role
+from outlast._internal.frontends.cli.output import print_json, say
+from outlast._internal.postgres.servers.failover_cost import ExpectedLoss
+from outlast._internal.postgres.servers.foreign_cluster import ForeignCluster, look
+from outlast._internal.results.report.literal import literal_text
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 
 async def status_of(dsn: str, *, as_json: bool) -> int:

@@ -12,14 +12,14 @@ from rich.console import Group, RenderableType
 from rich.table import Table
 from rich.text import Text
 
-from outlast.cli.console import Reporter, Watcher, table
-from outlast.cli.lab.node_lines import headline, node_rows
-from outlast.clock import now_ns
-from outlast.errors import OutlastError
-from outlast.faults import journal
-from outlast.history.live import Live, read_live
-from outlast.report.literal import literal_text
-from outlast.systems.base import Cluster, ClusterView
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.drill.faults import journal
+from outlast._internal.frontends.cli.console import Reporter, Watcher, table
+from outlast._internal.frontends.cli.lab.node_lines import headline, node_rows
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView
+from outlast._internal.results.history.live import Live, read_live
+from outlast._internal.results.report.literal import literal_text
 
 WATCH_S: Final = 1.0
 RATES_KEPT: Final = 48

@@ -8,18 +8,18 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.cli.console import ERR
-from outlast.cli.lab.followed_logs import FollowedLogs, follow_logs
-from outlast.cli.options import json_option, lab_option
-from outlast.cli.output import asynchronous, print_json, say
-from outlast.clusters import lookup
-from outlast.clusters.service_registry import log_files
-from outlast.errors import ConfigError
-from outlast.report.literal import literal_text
-from outlast.workloads.config import CLIENT_HOST
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.workloads.config import CLIENT_HOST
+from outlast._internal.frontends.cli.console import ERR
+from outlast._internal.frontends.cli.lab.followed_logs import FollowedLogs, follow_logs
+from outlast._internal.frontends.cli.options import json_option, lab_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json, say
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters.service_registry import log_files
+from outlast._internal.results.report.literal import literal_text
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 
 @click.command()

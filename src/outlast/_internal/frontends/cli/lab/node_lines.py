@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from itertools import compress
 from typing import Final
 
-from outlast.report.literal import literal
-from outlast.systems.base import Cluster, ClusterView, NodeView, Role
-from outlast.systems.registry import is_external
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView, NodeView, Role
+from outlast._internal.lab.interfaces.registry import is_external
+from outlast._internal.results.report.literal import literal
 
 COLUMNS: Final = (
     "node",

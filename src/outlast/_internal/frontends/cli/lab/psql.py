@@ -10,17 +10,17 @@ from typing import Final
 
 import click
 
-from outlast.cli.options import ProgramCommand, json_option, lab_option
-from outlast.cli.output import asynchronous, print_json
-from outlast.clusters import lookup
-from outlast.errors import ClusterError, ConfigError
-from outlast.hosts import certificates
-from outlast.hosts.base import Lab
-from outlast.hosts.runtimes import OwnLab
-from outlast.plugins.postgres.builds._clients import local_psql
-from outlast.plugins.postgres.builds.install import newest_psql
-from outlast.plugins.postgres.servers.dsn import SSL_REQUEST
-from outlast.systems import credentials
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.frontends.cli.options import ProgramCommand, json_option, lab_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts import certificates
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.hosts.runtimes import OwnLab
+from outlast._internal.lab.interfaces import credentials
+from outlast._internal.postgres.builds.clients import local_psql
+from outlast._internal.postgres.builds.install import newest_psql
+from outlast._internal.postgres.servers.dsn import SSL_REQUEST
 
 ELSEWHERE: Final = ("PGHOSTADDR", "PGSERVICE", "PGPASSWORD", "PGTARGETSESSIONATTRS")
 """Environment variables that could override the chosen node or its password, and are therefore removed.
@@ -71,7 +71,7 @@ async def psql(
     is_attached = lookup.is_attached(opened.name)
     if is_attached:
         # Imported here, so that psql on a local lab does not wait for the database driver to load.
-        from outlast.plugins.attached.environment import opened_environment
+        from outlast._internal.places.attached.environment import opened_environment
 
         told = await opened_environment(opened, node)
         if superuser:
@@ -91,7 +91,7 @@ async def _way_into_lab(opened: OwnLab, node: str | None, *, superuser: bool) ->
     nodes = [member["name"] for member in spec["nodes"]]
     if not any(port.target_port == USUAL_PORT for name, port in opened.published.items() if name in nodes):
         # Imported here, because it loads pydantic, which takes longer than running psql.
-        from outlast.config.traits import traits_of
+        from outlast._internal.base.config.traits import traits_of
 
         if not traits_of(spec["system"]).has_servers:
             raise ConfigError(f"{spec['system']} has no PostgreSQL servers")
@@ -123,7 +123,7 @@ async def _way_into_lab(opened: OwnLab, node: str | None, *, superuser: bool) ->
 def _monitor_database(opened: OwnLab, service: str | None) -> str | None:
     """Return the monitor's database name if ``service`` is the cluster's monitor, or else None."""
     # Imported here, because connecting to a database node does not need the cluster classes.
-    from outlast.systems.base import HasMonitor
+    from outlast._internal.lab.interfaces.base import HasMonitor
 
     cluster = lookup.attach(opened.name, lookup.LOOK)
     if isinstance(cluster, HasMonitor) and cluster.monitor_node == service:

@@ -15,24 +15,24 @@ from typing import Final
 
 import click
 
-from outlast.cli.console import ERR
-from outlast.cli.output import write_file
-from outlast.clusters.lifecycle import free_name
-from outlast.clusters.lookup import lab_folder
-from outlast.config import ClusterSpec, load_cluster, preset_names
-from outlast.config.document import did_you_mean
-from outlast.config.loader import load_clusters
-from outlast.config.overrides import parse_override
-from outlast.config.serialise import to_document
-from outlast.config.writing import written
-from outlast.errors import ConfigError, OutlastError
-from outlast.plugins.monitoring.services import with_monitoring
-from outlast.plugins.postgres.backups.backup import with_archive
-from outlast.report.literal import literal_text
-from outlast.routes.registry import ROUTES, with_route
-from outlast.systems.base import HasServers, Role
-from outlast.systems.registry import system, system_names
-from outlast.systems.service import SERVICES
+from outlast._internal.base.config import ClusterSpec, load_cluster, preset_names
+from outlast._internal.base.config.document import did_you_mean
+from outlast._internal.base.config.loader import load_clusters
+from outlast._internal.base.config.overrides import parse_override
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.config.writing import written
+from outlast._internal.base.errors import ConfigError, OutlastError
+from outlast._internal.frontends.cli.console import ERR
+from outlast._internal.frontends.cli.output import write_file
+from outlast._internal.lab.clusters.lifecycle import free_name
+from outlast._internal.lab.clusters.lookup import lab_folder
+from outlast._internal.lab.interfaces.base import HasServers, Role
+from outlast._internal.lab.interfaces.registry import system, system_names
+from outlast._internal.lab.interfaces.service import SERVICES
+from outlast._internal.lab.routes.registry import ROUTES, with_route
+from outlast._internal.monitoring.services import with_monitoring
+from outlast._internal.postgres.backups.backup import with_archive
+from outlast._internal.results.report.literal import literal_text
 
 SUFFIXES: Final = (".yaml", ".yml")
 

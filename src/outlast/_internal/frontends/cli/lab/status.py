@@ -9,19 +9,19 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.cli.lab.connection_line import connection_lines
-from outlast.cli.lab.node_lines import headline, print_nodes
-from outlast.cli.options import Duration, json_option, lab_option
-from outlast.cli.output import asynchronous, print_json, say
-from outlast.clock import deadline_ns
-from outlast.clusters import lookup
-from outlast.clusters.service_registry import balancer_views, watcher_addresses, with_services
-from outlast.errors import ConfigError
-from outlast.systems.base import Cluster, ClusterView, NodeView, Role
-from outlast.units import format_lsn
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.units import format_lsn
+from outlast._internal.frontends.cli.lab.connection_line import connection_lines
+from outlast._internal.frontends.cli.lab.node_lines import headline, print_nodes
+from outlast._internal.frontends.cli.options import Duration, json_option, lab_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json, say
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters.service_registry import balancer_views, watcher_addresses, with_services
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView, NodeView, Role
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 SERVERS: Final = {Role.PRIMARY: "primary", Role.STANDBY: "secondary", Role.READ_ONLY: "secondary"}
 """pg_auto_failover's name for the state of a server in each role."""
@@ -43,7 +43,7 @@ async def status(lab: str | None, dsn: str | None, watch: bool, for_s: float | N
     if dsn is not None:
         if lab is not None or watch:
             raise ConfigError("cannot be combined with --lab or --watch", key="--dsn")
-        from outlast.cli.lab.foreign import status_of
+        from outlast._internal.frontends.cli.lab.foreign import status_of
 
         return await status_of(dsn, as_json=as_json)
     cluster = lookup.attach(lab, lookup.LOOK)
@@ -52,15 +52,15 @@ async def status(lab: str | None, dsn: str | None, watch: bool, for_s: float | N
             raise ConfigError("--watch cannot be combined with --json")
         end_ns = deadline_ns(for_s) if for_s is not None else None
         # These two are imported here, because status without --watch does not need Rich, which is slow to load.
-        from outlast.cli.console import Watcher
-        from outlast.cli.lab.live_view import watch as watch_lab
+        from outlast._internal.frontends.cli.console import Watcher
+        from outlast._internal.frontends.cli.lab.live_view import watch as watch_lab
 
         with contextlib.suppress(asyncio.CancelledError), Watcher() as show:
             await watch_lab(cluster, end_ns, show)
         return 0
     view = await with_services(cluster)
     if as_json:
-        from outlast.routes.registry import routes
+        from outlast._internal.lab.routes.registry import routes
 
         print_json(
             {

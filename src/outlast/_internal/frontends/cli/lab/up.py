@@ -10,13 +10,16 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.cli._differences import accept_option
-from outlast.cli.console import OUT, Reporter
-from outlast.cli.conventions import takes_precedence
-from outlast.cli.lab import live_view
-from outlast.cli.lab.connection_line import connection_lines
-from outlast.cli.lab.status import node_documents
-from outlast.cli.options import (
+from outlast._internal.base.config import ClusterSpec, load_clusters
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.registry import default_system
+from outlast._internal.frontends.cli.console import OUT, Reporter
+from outlast._internal.frontends.cli.conventions import takes_precedence
+from outlast._internal.frontends.cli.differences import accept_option
+from outlast._internal.frontends.cli.lab import live_view
+from outlast._internal.frontends.cli.lab.connection_line import connection_lines
+from outlast._internal.frontends.cli.lab.status import node_documents
+from outlast._internal.frontends.cli.options import (
     bin_option,
     check_sets_agree,
     collect,
@@ -28,19 +31,17 @@ from outlast.cli.options import (
     settings,
     with_option,
 )
-from outlast.cli.output import print_json, run_async, say, warn
-from outlast.clusters import lifecycle
-from outlast.clusters.removal import take_down
-from outlast.clusters.service_registry import watcher_addresses, with_services
-from outlast.config import ClusterSpec, load_clusters, load_env_file
-from outlast.errors import ConfigError
-from outlast.plugins.monitoring.services import with_monitoring
-from outlast.plugins.postgres.servers.seed import SUPERUSER
-from outlast.registry import default_system
-from outlast.systems.base import ClusterView
+from outlast._internal.frontends.cli.output import print_json, run_async, say, warn
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.clusters.removal import take_down
+from outlast._internal.lab.clusters.service_registry import watcher_addresses, with_services
+from outlast._internal.lab.interfaces.base import ClusterView
+from outlast._internal.monitoring.services import with_monitoring
+from outlast._internal.postgres.servers.seed import SUPERUSER
+from outlast._internal.systems.pg_auto_failover.envfile import load_env_file
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,7 +116,7 @@ def up(what: str, options: UpOptions) -> None:
         return
     if options.interactive:
         # Imported here, because only interactive mode needs this module.
-        from outlast.cli.lab.questions import ask
+        from outlast._internal.frontends.cli.lab.questions import ask
 
         answers = ask(source, overrides, options.name, options.extras)
         if answers.up:
@@ -149,7 +150,7 @@ async def _up_all(
 
 
 async def _up_project(file: Path, name: str | None, as_json: bool) -> None:
-    from outlast.plugins.attached.compose_lab import bring_up_project
+    from outlast._internal.places.attached.compose_lab import bring_up_project
 
     with Reporter(f"up {file}") as progress:
         brought_up = await bring_up_project(file, name, progress)

@@ -9,19 +9,19 @@ from typing import TYPE_CHECKING, Final, get_args
 import click
 from rich.table import Table
 
-from outlast.cli.console import OUT, Reporter
-from outlast.cli.options import collect, json_option
-from outlast.cli.output import asynchronous, print_json, say
-from outlast.cli.value_type import ValueType
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters import lookup
-from outlast.plugins.postgres.backups import backups as cluster_backups
-from outlast.plugins.postgres.backups.backup import Kind, RecoveryTarget
-from outlast.units import format_lsn
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.units import format_lsn
+from outlast._internal.frontends.cli.console import OUT, Reporter
+from outlast._internal.frontends.cli.options import collect, json_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json, say
+from outlast._internal.frontends.cli.value_type import ValueType
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.postgres.backups import backups as cluster_backups
+from outlast._internal.postgres.backups.backup import Kind, RecoveryTarget
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
-    from outlast.plugins.postgres.backups.backup import Backup
+    from outlast._internal.base.documents import JSON
+    from outlast._internal.postgres.backups.backup import Backup
 
 lab_argument = click.argument("lab", required=False)
 also_lab_option = click.option(

@@ -19,26 +19,27 @@ from typing import TYPE_CHECKING, Final
 import click
 
 import outlast
-from outlast.cli.console import ERR
-from outlast.cli.lab.status import node_document
-from outlast.cli.main import run
-from outlast.cli.options import collect, json_option
-from outlast.cli.output import asynchronous, print_json, say
-from outlast.clusters import lifecycle, lookup
-from outlast.clusters import operation as operate
-from outlast.clusters.removal import sweep, take_down
-from outlast.clusters.service_registry import BalancerView, balancer_views, with_services
-from outlast.config import BalancerCluster, ClusterSpec, load_balancers, read_stored_cluster
-from outlast.config.loader import load_clusters
-from outlast.errors import ConfigError
-from outlast.hosts.runtimes import DOCKER, NETNS, RUNTIMES, no_containers
-from outlast.hosts.state import state_folder
-from outlast.report.literal import literal_text
-from outlast.systems._startup import SkippedStep
-from outlast.systems.base import Cluster, ClusterView, Progress, Role
+from outlast._internal.base.config import ClusterSpec, read_stored_cluster
+from outlast._internal.base.config.loader import load_clusters
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.frontends.cli.console import ERR
+from outlast._internal.frontends.cli.lab.status import node_document
+from outlast._internal.frontends.cli.main import run
+from outlast._internal.frontends.cli.options import collect, json_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json, say
+from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.clusters import operation as operate
+from outlast._internal.lab.clusters.removal import sweep, take_down
+from outlast._internal.lab.clusters.service_registry import BalancerView, balancer_views, with_services
+from outlast._internal.lab.hosts.runtimes import DOCKER, NETNS, RUNTIMES, no_containers
+from outlast._internal.lab.hosts.state import state_folder
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView, Progress, Role
+from outlast._internal.lab.interfaces.startup import SkippedStep
+from outlast._internal.results.report.literal import literal_text
+from outlast._internal.systems.pgpool.balancer_file import BalancerCluster, load_balancers
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 ACTIONS: Final = ("init", "status", "destroy", "add-replica", "remove-replica")
 REMEMBERED: Final = "pgbalancer-cluster.json"

@@ -7,20 +7,20 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.cli.console import Reporter
-from outlast.cli.lab.status import node_document
-from outlast.cli.options import json_option, lab_option
-from outlast.cli.output import asynchronous, print_json, say
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters import lookup
-from outlast.clusters import operation as operate
-from outlast.clusters.lookup import is_restored
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.servers.parameters import set_parameters
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.frontends.cli.console import Reporter
+from outlast._internal.frontends.cli.lab.status import node_document
+from outlast._internal.frontends.cli.options import json_option, lab_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json, say
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters import operation as operate
+from outlast._internal.lab.clusters.lookup import is_restored
+from outlast._internal.postgres.servers.parameters import set_parameters
 
 if TYPE_CHECKING:
-    from outlast.config.cluster import Role
-    from outlast.history.documents import JSON
+    from outlast._internal.base.config.cluster import Role
+    from outlast._internal.base.documents import JSON
 
 
 @click.command(name="add-node")

@@ -7,18 +7,18 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.cli.console import Reporter
-from outlast.cli.options import json_option, lab_option
-from outlast.cli.output import asynchronous, print_json, say
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters import lookup
-from outlast.clusters import operation as operate
-from outlast.errors import UnavailableError
-from outlast.systems.base import Cluster, Maintainable, Switchable
-from outlast.systems.wait import wait_until_ready
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.frontends.cli.console import Reporter
+from outlast._internal.frontends.cli.options import json_option, lab_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json, say
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters import operation as operate
+from outlast._internal.lab.interfaces.base import Cluster, Maintainable, Switchable
+from outlast._internal.lab.interfaces.wait import wait_until_ready
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 WHOLE_TIMEOUT_S: Final = 120.0
 

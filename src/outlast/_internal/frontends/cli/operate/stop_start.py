@@ -10,25 +10,25 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.cli.console import Reporter
-from outlast.cli.options import json_option, lab_option
-from outlast.cli.output import asynchronous, print_json, say
-from outlast.clock import now_ns, seconds_between
-from outlast.clusters import lookup
-from outlast.clusters import operation as operate
-from outlast.clusters._restart import start_on_request
-from outlast.clusters.service_registry import with_services
-from outlast.errors import ClusterError
-from outlast.faults import journal
-from outlast.faults.base import with_defaults
-from outlast.faults.registry import fault
-from outlast.run.injections import Injections
-from outlast.systems._sealed_hosts import SHUTDOWN_S, HasSealedHosts
-from outlast.systems.base import Cluster, Maintainable
-from outlast.systems.wait import wait_for
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import with_defaults
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.run.injections import Injections
+from outlast._internal.frontends.cli.console import Reporter
+from outlast._internal.frontends.cli.options import json_option, lab_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json, say
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters import operation as operate
+from outlast._internal.lab.clusters.restart import start_on_request
+from outlast._internal.lab.clusters.service_registry import with_services
+from outlast._internal.lab.interfaces.base import Cluster, Maintainable
+from outlast._internal.lab.interfaces.sealed_hosts import SHUTDOWN_S, HasSealedHosts
+from outlast._internal.lab.interfaces.wait import wait_for
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 STOP: Final = "stop_all_start_all"
 """The name of the fault that ``outlast stop`` injects to stop a node.

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from outlast.cli.console import ERR, OUT
-from outlast.cli.output import EXIT_CODES, MANNER, print_json, write_file
-from outlast.history.assessment import Assessment
-from outlast.report.assessment import document, html, junit, print_assessment
-from outlast.report.assessment.terminal import print_assessment_summary
-from outlast.report.literal import literal_text
-from outlast.run.lookup import run_reference
+from outlast._internal.assess.report import document, html, junit, print_assessment
+from outlast._internal.assess.report.terminal import print_assessment_summary
+from outlast._internal.drill.run.lookup import run_reference
+from outlast._internal.frontends.cli.console import ERR, OUT
+from outlast._internal.frontends.cli.output import EXIT_CODES, MANNER, print_json, write_file
+from outlast._internal.results.history.assessment import Assessment
+from outlast._internal.results.report.literal import literal_text
 
 
 def show_assessment(
@@ -34,7 +34,7 @@ def show_assessment(
     if junit_file is not None:
         write_file(junit_file, junit(assessment))
     if html_file is not None:
-        from outlast.report.html.write import write_html
+        from outlast._internal.results.report.html.write import write_html
 
         write_html(Path(html_file), html(assessment))
         ERR.print(literal_text(f"written: {html_file}"))

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.cli.options import json_option
-from outlast.cli.output import print_json, say
+from outlast._internal.frontends.cli.options import json_option
+from outlast._internal.frontends.cli.output import print_json, say
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 
 @click.command()
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 def dashboards(folder: Path, url: str, as_json: bool) -> None:
     """Write the Grafana dashboards and their provisioning files to the directory FOLDER."""
     # Imported here, because it loads the dashboards of every plugin.
-    from outlast.plugins.monitoring.grafana.export import write_all
+    from outlast._internal.monitoring.grafana.export import write_all
 
     written = write_all(folder, url)
     if as_json:

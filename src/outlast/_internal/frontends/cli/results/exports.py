@@ -11,22 +11,22 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast._secrets import HIDDEN, redacted_value, secrets_in
-from outlast.cli.console import ERR
-from outlast.cli.options import OutputFile, json_option, set_option, with_option
-from outlast.cli.output import print_json, write_file
-from outlast.cli.results.histories import max_size_option, size_limit, stored
-from outlast.errors import ConfigError, HistoryError
-from outlast.files import atomic_path
-from outlast.history.exports import EXPORTS, write_history
-from outlast.history.formats import read_history
-from outlast.history.formats.definition import FORMAT_DEFINITIONS, format_names
-from outlast.report.literal import literal_text
+from outlast._internal.base.errors import ConfigError, HistoryError
+from outlast._internal.base.files import atomic_path
+from outlast._internal.base.secrets import HIDDEN, redacted_value, secrets_in
+from outlast._internal.frontends.cli.console import ERR
+from outlast._internal.frontends.cli.options import OutputFile, json_option, set_option, with_option
+from outlast._internal.frontends.cli.output import print_json, write_file
+from outlast._internal.frontends.cli.results.histories import max_size_option, size_limit, stored
+from outlast._internal.results.history.exports import EXPORTS, write_history
+from outlast._internal.results.history.formats import read_history
+from outlast._internal.results.history.formats.definition import FORMAT_DEFINITIONS, format_names
+from outlast._internal.results.report.literal import literal_text
 
 if TYPE_CHECKING:
     from pydantic import JsonValue
 
-    from outlast.config.cluster import ClusterSpec
+    from outlast._internal.base.config.cluster import ClusterSpec
 
 
 class ExportGroup(click.Group):
@@ -110,7 +110,7 @@ def export_config(
     Depending on the cluster, these are a patroni.yml for each node, haproxy.cfg, pgbouncer.ini and pgpool.conf.
     """
     # Imported here, because exporting a history does not need the cluster modules.
-    from outlast.clusters.exports import config_files, config_omissions
+    from outlast._internal.lab.clusters.exports import config_files, config_omissions
 
     spec = _cluster_of(source, lab, sets)
     files, omitted = config_files(spec), config_omissions(spec)
@@ -133,7 +133,9 @@ def export_config(
 )
 def export_schema(kind: str, out_file: str | None) -> None:
     """Write the JSON schema that editors use to complete and check cluster or drill files."""
-    from outlast.cli.tools.schemas import schema  # Imported here, because the other exports do not need it.
+    from outlast._internal.frontends.cli.tools.schemas import (
+        schema,  # Imported here, because the other exports do not need it.
+    )
 
     text = json.dumps(schema(kind), indent=1) + "\n"
     if out_file is None:
@@ -173,8 +175,8 @@ def export_compose(
     Grafana dashboards. New passwords are generated in its .env file; an existing project keeps its passwords.
     """
     # Imported here, because exporting a history does not need the cluster modules.
-    from outlast.plugins.compose.export.project import SECRET_FILE, kept_passwords, project_of
-    from outlast.plugins.monitoring.services import with_monitoring
+    from outlast._internal.monitoring.compose_export.project import SECRET_FILE, kept_passwords, project_of
+    from outlast._internal.monitoring.services import with_monitoring
 
     spec = _cluster_of(source, lab, sets)
     project = project_of(with_monitoring(spec, "grafana") if "monitoring" in extras else spec, Path(folder))
@@ -214,10 +216,10 @@ def _result(
 def _cluster_of(source: str | None, lab: str | None, sets: Sequence[str]) -> ClusterSpec:
     """Return the cluster of a file, a preset or a lab. Raises ConfigError."""
     # Imported here, because exporting a history does not need the cluster modules.
-    from outlast.clusters.lookup import attach
-    from outlast.config import load_cluster
-    from outlast.config.serialise import to_document
-    from outlast.config.stored import stored_cluster
+    from outlast._internal.base.config import load_cluster
+    from outlast._internal.base.config.serialise import to_document
+    from outlast._internal.base.config.stored import stored_cluster
+    from outlast._internal.lab.clusters.lookup import attach
 
     if (source is None) == (lab is None):
         raise ConfigError("specify a cluster file, a preset or --lab", key="export")

@@ -12,26 +12,26 @@ from typing import Any, Final
 
 import click
 
-from outlast.checkers._lab_differences import DIFFERENCES_CHECK
-from outlast.checkers.base import Verdict
-from outlast.checkers.judge import CONSISTENCIES, DEFAULT_TIMEOUT_S
-from outlast.checkers.models import STRICT, model_names
-from outlast.checkers.offline import check as check_history
-from outlast.cli._report_files import check_overwrites
-from outlast.cli.console import ERR
-from outlast.cli.conventions import takes_precedence
-from outlast.cli.options import OutputFile, json_option
-from outlast.cli.output import EXIT_CODES, print_json, say, warn
-from outlast.clock import deadline_ns
-from outlast.errors import ConfigError, OutlastError
-from outlast.former_name import FORMER_NAME
-from outlast.history.documents import JSON
-from outlast.history.formats import guess_format
-from outlast.history.formats.definition import format_names
-from outlast.history.formats.limits import DEFAULT_MAX_BYTES
-from outlast.report.findings import CheckResult
-from outlast.report.literal import literal_text
-from outlast.units import parse_duration_s, parse_size_bytes
+from outlast._internal.base.clock import deadline_ns
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, OutlastError
+from outlast._internal.base.former_name import FORMER_NAME
+from outlast._internal.base.units import parse_duration_s, parse_size_bytes
+from outlast._internal.frontends.cli.console import ERR
+from outlast._internal.frontends.cli.conventions import takes_precedence
+from outlast._internal.frontends.cli.options import OutputFile, json_option
+from outlast._internal.frontends.cli.output import EXIT_CODES, print_json, say, warn
+from outlast._internal.frontends.cli.report_files import check_overwrites
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.checkers.judge import CONSISTENCIES, DEFAULT_TIMEOUT_S
+from outlast._internal.results.checkers.lab_differences import DIFFERENCES_CHECK
+from outlast._internal.results.checkers.models import STRICT, model_names
+from outlast._internal.results.checkers.offline import check as check_history
+from outlast._internal.results.history.formats import guess_format
+from outlast._internal.results.history.formats.definition import format_names
+from outlast._internal.results.history.formats.limits import DEFAULT_MAX_BYTES
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.literal import literal_text
 
 _SHOWN: Final = (
     *("name", "verdict", "anomalies", "elapsed_s", "summary", "value", "limit", "evidence"),
@@ -211,7 +211,7 @@ def check(
             )
         )
     if html_file is not None:
-        from outlast.report.html import write_history_page
+        from outlast._internal.results.report.html import write_history_page
 
         Path(html_file).parent.mkdir(parents=True, exist_ok=True)
         write_history_page(Path(html_file), Path(source).name, checked)
@@ -230,7 +230,7 @@ def stored(source: str, format_: str | None) -> Path | None:
             if Path(source).is_dir() and guess_format(Path(source)) != "outlast":
                 return None
     # Imported here, because checking a history file does not need the report modules.
-    from outlast.cli.results.stored_runs import find_store
+    from outlast._internal.frontends.cli.results.stored_runs import find_store
 
     return find_store(source)
 
@@ -259,9 +259,9 @@ def _answer_as_elle(sources: Sequence[str], asked: _JudgeOptions) -> int:
 
 def _check_run(folder: Path, asked: _JudgeOptions, html_file: str | None, as_json: bool) -> int:
     # Imported here, because these take half a second to import and checking a file needs none of them.
-    from outlast.config import stored_drill
-    from outlast.history.store import load_run, save_document
-    from outlast.run.conclude import judge_again
+    from outlast._internal.base.config import stored_drill
+    from outlast._internal.drill.run.conclude import judge_again
+    from outlast._internal.results.history.store import load_run, save_document
 
     deadline = None if asked.deadline is None else deadline_ns(asked.deadline_s)
     history, document = load_run(folder)
@@ -275,7 +275,7 @@ def _check_run(folder: Path, asked: _JudgeOptions, html_file: str | None, as_jso
         elif again is not document:
             save_document(folder, again)
     if html_file is not None:
-        from outlast.report.html import write_page
+        from outlast._internal.results.report.html import write_page
 
         write_page(Path(html_file), [((history, again), folder)])
         ERR.print(literal_text(f"written: {html_file}"))

@@ -9,16 +9,16 @@ from urllib.parse import urlsplit
 
 import click
 
-from outlast.cli.console import ERR
-from outlast.cli.options import Duration, json_option, lab_option
-from outlast.cli.output import asynchronous, print_json, say
-from outlast.clusters import lookup
-from outlast.notify.notifier import notifying
-from outlast.notify.webhook import choose
-from outlast.report.literal import literal_text
+from outlast._internal.drill.notify.notifier import notifying
+from outlast._internal.drill.notify.webhook import choose
+from outlast._internal.frontends.cli.console import ERR
+from outlast._internal.frontends.cli.options import Duration, json_option, lab_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json, say
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.results.report.literal import literal_text
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 FOR_EVER_S: Final = 10 * 365 * 86400.0
 

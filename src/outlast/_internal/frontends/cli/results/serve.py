@@ -9,12 +9,12 @@ from typing import Final
 
 import click
 
-from outlast.cli.console import ERR
-from outlast.cli.options import json_option
-from outlast.cli.output import asynchronous, print_json
-from outlast.errors import ConfigError
-from outlast.extras import require
-from outlast.report.literal import literal_text
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.extras import require
+from outlast._internal.frontends.cli.console import ERR
+from outlast._internal.frontends.cli.options import json_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json
+from outlast._internal.results.report.literal import literal_text
 
 PORT: Final = 8432
 
@@ -36,7 +36,7 @@ PORT: Final = 8432
 async def serve(port: int, token_file: str | None, no_token: bool, as_json: bool) -> None:
     """Start a local web page to watch labs, inject faults and browse past runs."""
     require("web")
-    from outlast.web import server
+    from outlast._internal.frontends.web import server
 
     if no_token and token_file is not None:
         raise ConfigError("--no-token and --token-file cannot be used together")

@@ -8,34 +8,34 @@ from typing import Final
 
 import click
 
-from outlast.checkers.base import worst
-from outlast.cli._report_files import check_overwrites
-from outlast.cli.console import ERR, OUT
-from outlast.cli.options import json_option, junit_option
-from outlast.cli.output import EXIT_CODES, print_json, write_file
-from outlast.cli.results.assessments import show_assessment
-from outlast.cli.results.unfinished import report_unfinished
-from outlast.errors import ConfigError, HistoryError
-from outlast.history.assessment_store import FILE as ASSESSMENT_FILE
-from outlast.history.assessment_store import load_assessment
-from outlast.history.campaigns import FILE as CAMPAIGN_FILE
-from outlast.history.campaigns import CampaignStore
-from outlast.history.documents import JSON
-from outlast.history.live import FILE as LIVE_FILE
-from outlast.history.live import read_live
-from outlast.history.matrices import FILE as MATRIX_FILE
-from outlast.history.matrices import load_matrix
-from outlast.history.store import load_run
-from outlast.hosts.state import run_folder
-from outlast.report.campaign import print_campaign
-from outlast.report.campaign_report import campaign_report
-from outlast.report.junit import junit
-from outlast.report.literal import literal_text
-from outlast.report.matrix import print_matrix
-from outlast.report.matrix_report import MatrixReport
-from outlast.report.run_report import run_report
-from outlast.report.terminal import print_run
-from outlast.run.lookup import directory_with, find_run, resolve_last
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HistoryError
+from outlast._internal.drill.run.lookup import directory_with, find_run, resolve_last
+from outlast._internal.frontends.cli.console import ERR, OUT
+from outlast._internal.frontends.cli.options import json_option, junit_option
+from outlast._internal.frontends.cli.output import EXIT_CODES, print_json, write_file
+from outlast._internal.frontends.cli.report_files import check_overwrites
+from outlast._internal.frontends.cli.results.assessments import show_assessment
+from outlast._internal.frontends.cli.results.unfinished import report_unfinished
+from outlast._internal.lab.hosts.state import run_folder
+from outlast._internal.results.checkers.base import worst
+from outlast._internal.results.history.assessment_store import FILE as ASSESSMENT_FILE
+from outlast._internal.results.history.assessment_store import load_assessment
+from outlast._internal.results.history.campaigns import FILE as CAMPAIGN_FILE
+from outlast._internal.results.history.campaigns import CampaignStore
+from outlast._internal.results.history.live import FILE as LIVE_FILE
+from outlast._internal.results.history.live import read_live
+from outlast._internal.results.history.matrices import FILE as MATRIX_FILE
+from outlast._internal.results.history.matrices import load_matrix
+from outlast._internal.results.history.store import load_run
+from outlast._internal.results.report.campaign import print_campaign
+from outlast._internal.results.report.campaign_report import campaign_report
+from outlast._internal.results.report.junit import junit
+from outlast._internal.results.report.literal import literal_text
+from outlast._internal.results.report.matrix import print_matrix
+from outlast._internal.results.report.matrix_report import MatrixReport
+from outlast._internal.results.report.run_report import run_report
+from outlast._internal.results.report.terminal import print_run
 
 
 def find_store(text: str) -> Path:
@@ -50,7 +50,7 @@ def find_matrix(text: str) -> Path | None:
 
 def write_matrix(html_file: str, matrix: MatrixReport) -> None:
     """Write the HTML page of a matrix (drills × systems), including those of its runs that are on this machine."""
-    from outlast.report.html import write_matrix_page
+    from outlast._internal.results.report.html import write_matrix_page
 
     stores = [Path(store) for cell in matrix.cells for store in cell.figures.stores]
     # If a run was moved or came from another machine, look for it by name in the local runs directory.
@@ -70,7 +70,7 @@ def _load_matrix(folder: Path) -> MatrixReport:
 def _report_campaign(folder: Path, html_file: str | None, as_json: bool) -> int:
     campaign = campaign_report(CampaignStore.load(folder))
     if html_file is not None:
-        from outlast.report.html import write_campaign_page
+        from outlast._internal.results.report.html import write_campaign_page
 
         write_campaign_page(Path(html_file), campaign)
         ERR.print(literal_text(f"written: {html_file}"))
@@ -150,7 +150,7 @@ def report(stores: Sequence[str], html_file: str | None, as_json: bool, junit_fi
     if junit_file is not None:
         write_file(junit_file, junit(reports))
     if html_file is not None:
-        from outlast.report.html import write_page
+        from outlast._internal.results.report.html import write_page
 
         write_page(Path(html_file), list(zip(runs, folders, strict=True)))
         ERR.print(literal_text(f"written: {html_file}"))

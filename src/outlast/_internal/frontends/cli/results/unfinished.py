@@ -6,12 +6,12 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from outlast.cli.output import EXIT_CODES, print_json, say
-from outlast.history.live import Live
-from outlast.report.fault_report import span
+from outlast._internal.frontends.cli.output import EXIT_CODES, print_json, say
+from outlast._internal.results.history.live import Live
+from outlast._internal.results.report.fault_report import span
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 
 def report_unfinished(folder: Path, live: Live, as_json: bool) -> int:

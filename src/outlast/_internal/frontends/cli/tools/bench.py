@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Final
 import click
 
 import outlast
-from outlast.cli.console import OUT, Reporter, table
-from outlast.cli.options import json_option, runtime_option
-from outlast.cli.output import print_json
-from outlast.errors import UnavailableError
-from outlast.extras import install_command
-from outlast.history.documents import JSON
-from outlast.hosts.runtimes import NETNS
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.extras import install_command
+from outlast._internal.frontends.cli.console import OUT, Reporter, table
+from outlast._internal.frontends.cli.options import json_option, runtime_option
+from outlast._internal.frontends.cli.output import print_json
+from outlast._internal.lab.hosts.runtimes import NETNS
 
 if TYPE_CHECKING:
     from benchmarks.case import Case

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from outlast.workloads import Workload
+    from outlast._internal.drill.workloads import Workload
 
 BY_HAND_ABOUT: Final = (
     "Runs a workload and injects no fault. Break the cluster yourself; Outlast checks the result."
@@ -20,7 +20,7 @@ ALERTS_TITLE: Final = "Check that each Prometheus alert fires for its fault and 
 
 def leading_comment(path: Path) -> str:
     """Return the comment at the top of a file as one line, without an editor's schema directive."""
-    from outlast.config.document import read_text
+    from outlast._internal.base.config.document import read_text
 
     lines = takewhile(lambda line: line.startswith("#"), read_text(path).splitlines())
     return " ".join(

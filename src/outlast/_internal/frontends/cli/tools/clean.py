@@ -11,15 +11,15 @@ from typing import Final
 
 import click
 
-from outlast.cli.options import Duration, json_option
-from outlast.cli.output import print_json, say
-from outlast.clusters import lookup
-from outlast.errors import HistoryError
-from outlast.history.assessment_store import is_in_use, load_assessment
-from outlast.history.store import is_stored
-from outlast.history.wording import plural
-from outlast.hosts.state import cache_folder, runs_folder
-from outlast.plugins.postgres.builds.install import fetched_folder
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.wording import plural
+from outlast._internal.frontends.cli.options import Duration, json_option
+from outlast._internal.frontends.cli.output import print_json, say
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.hosts.state import cache_folder, runs_folder
+from outlast._internal.postgres.builds.install import fetched_folder
+from outlast._internal.results.history.assessment_store import is_in_use, load_assessment
+from outlast._internal.results.history.store import is_stored
 
 MIB: Final = 1024 * 1024
 

@@ -8,13 +8,13 @@ from typing import Final
 
 import click
 
-from outlast.cli.console import Reporter
-from outlast.cli.options import json_option
-from outlast.cli.output import asynchronous, print_json, say
-from outlast.hosts.attached.transport import MachineAccess
-from outlast.plugins._deployment.facts.checks import problems_of
-from outlast.plugins._deployment.facts.model import unobserved_line
-from outlast.plugins._stack.collect.output import collect_hosts
+from outlast._internal.deployment.collect.output import collect_hosts
+from outlast._internal.deployment.facts.checks import problems_of
+from outlast._internal.deployment.facts.model import unobserved_line
+from outlast._internal.frontends.cli.console import Reporter
+from outlast._internal.frontends.cli.options import json_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json, say
+from outlast._internal.lab.hosts.attached.transport import MachineAccess
 
 
 @click.command()

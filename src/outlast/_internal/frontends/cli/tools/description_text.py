@@ -8,12 +8,12 @@ import shutil
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
-from outlast.cli.help_text import WholeWords
-from outlast.history.wording import plural
-from outlast.report.literal import literal
+from outlast._internal.base.wording import plural
+from outlast._internal.frontends.cli.help_text import WholeWords
+from outlast._internal.results.report.literal import literal
 
 if TYPE_CHECKING:
-    from outlast.cli.tools.descriptions import Description
+    from outlast._internal.frontends.cli.tools.descriptions import Description
 
 Rows = Iterable[tuple[str, str]]
 

@@ -10,25 +10,32 @@ from string import Formatter
 from textwrap import dedent
 from typing import Any
 
-from outlast._secrets import redacted_value
-from outlast.checkers.definition import LIMITS, Limit
-from outlast.cli.tools.catalogue import (
+from outlast._internal.base.config import (
+    ClusterSpec,
+    DrillSpec,
+    TimelineEntry,
+    load_cluster,
+    load_clusters,
+    load_drill,
+)
+from outlast._internal.base.config.loader import DRILLS, PRESETS, load_drill_to_run
+from outlast._internal.base.registry import default_system
+from outlast._internal.base.secrets import redacted_value
+from outlast._internal.drill.faults.base import with_defaults
+from outlast._internal.drill.faults.registry import fault
+from outlast._internal.drill.faults.valid_targets import valid_targets
+from outlast._internal.drill.run.checks import applied_limits, validate_checks
+from outlast._internal.drill.run.manual_drill import BY_HAND, by_hand_drill
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.experiments.suites.definition import load_suite
+from outlast._internal.frontends.cli.tools.catalogue import (
     ALERTS_DRILL,
     ALERTS_TITLE,
     BY_HAND_ABOUT,
     leading_comment,
     workload_about,
 )
-from outlast.config import ClusterSpec, DrillSpec, TimelineEntry, load_cluster, load_clusters, load_drill
-from outlast.config.loader import DRILLS, PRESETS, load_drill_to_run
-from outlast.experiments.suites.definition import load_suite
-from outlast.faults.base import with_defaults
-from outlast.faults.registry import fault
-from outlast.faults.valid_targets import valid_targets
-from outlast.registry import default_system
-from outlast.run.checks import applied_limits, validate_checks
-from outlast.run.manual_drill import BY_HAND, by_hand_drill
-from outlast.workloads import WORKLOADS
+from outlast._internal.results.checkers.definition import LIMITS, Limit
 
 Description = dict[str, Any]
 
@@ -185,7 +192,7 @@ def describe_check(name: str) -> Description:
 def describe_rule(name: str) -> Description:
     """Describe one of the rules with which ``outlast assess`` reviews configuration files."""
     # Imported here, because only rule descriptions need the rule catalog.
-    from outlast.plugins._deployment.review.catalog import all_rules
+    from outlast._internal.review.catalog import all_rules
 
     rule = all_rules()[name]
     texts = {

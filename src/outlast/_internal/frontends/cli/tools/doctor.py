@@ -8,18 +8,18 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.checkers.base import Verdict
-from outlast.cli.console import OUT
-from outlast.cli.options import json_option
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json
-from outlast.clusters import lookup
-from outlast.clusters.cluster_checks import examine
-from outlast.clusters.diagnosis import CheckState, Diagnosis, is_well
-from outlast.clusters.machine_checks import examine_machine
-from outlast.report.literal import literal_text
+from outlast._internal.frontends.cli.console import OUT
+from outlast._internal.frontends.cli.options import json_option
+from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters.cluster_checks import examine
+from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis, is_well
+from outlast._internal.lab.clusters.machine_checks import examine_machine
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.report.literal import literal_text
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 _STYLES: Final = {
     CheckState.OK: "green",

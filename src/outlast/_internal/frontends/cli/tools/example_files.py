@@ -8,11 +8,11 @@ from typing import Final
 import click
 
 import outlast
-from outlast.cli.options import json_option
-from outlast.cli.output import print_json, say
-from outlast.errors import ConfigError
-from outlast.extras import checkout
-from outlast.history.wording import plural
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.extras import checkout
+from outlast._internal.base.wording import plural
+from outlast._internal.frontends.cli.options import json_option
+from outlast._internal.frontends.cli.output import print_json, say
 
 _HIDDEN_EXAMPLES: Final = (".env.test", ".env.prod")
 """The only dotfiles that are copied. Other names that start with a dot are skipped, because they are tool caches."""

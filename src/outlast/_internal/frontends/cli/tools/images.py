@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.cli.console import OUT, Reporter, table
-from outlast.cli.options import json_option
-from outlast.cli.output import asynchronous, print_json, say
+from outlast._internal.frontends.cli.console import OUT, Reporter, table
+from outlast._internal.frontends.cli.options import json_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json, say
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 
 @click.group()
@@ -35,7 +35,7 @@ async def build(which: str, base: str | None, *, as_json: bool) -> None:
     for machines without them; use it with 'outlast up --image outlast:debian'.
     """
     # The Docker modules are imported inside each command, so that --help does not have to load them.
-    from outlast.hosts.docker.image import debian_image, machine_image
+    from outlast._internal.lab.hosts.docker.image import debian_image, machine_image
 
     if base and which != "debian":
         raise click.UsageError("--base can be used only with 'outlast image build debian'")
@@ -49,7 +49,7 @@ async def build(which: str, base: str | None, *, as_json: bool) -> None:
 @asynchronous
 async def list_images(*, as_json: bool) -> None:
     """List the Docker images built by Outlast."""
-    from outlast.hosts.docker.image import images
+    from outlast._internal.lab.hosts.docker.image import images
 
     found = await images()
     if as_json:
@@ -69,7 +69,7 @@ async def list_images(*, as_json: bool) -> None:
 @asynchronous
 async def remove(*, as_json: bool) -> None:
     """Remove the Docker images built by Outlast, except those that a container is using."""
-    from outlast.hosts.docker.image import images, remove_image
+    from outlast._internal.lab.hosts.docker.image import images, remove_image
 
     unused = [image.name for image in await images() if not image.in_use]
     for name in unused:

@@ -7,28 +7,28 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
-from outlast.cli._differences import accept_option
-from outlast.cli.console import ERR
-from outlast.cli.options import OutputFile, json_option
-from outlast.cli.output import MANNER, print_json, write_file
-from outlast.config import to_document
-from outlast.config.importers.base import Action, At, ImportNote
-from outlast.config.importers.registry import IMPORTERS
-from outlast.history._lab_differences import ACCEPT_OPTION, decisive_summary, described
-from outlast.history.wording import plural
-from outlast.plugins._deployment.formats.units import enabled_units
-from outlast.plugins._stack.clusters import place
-from outlast.plugins._stack.gaps import note_gaps
-from outlast.plugins._stack.loose.saving import save
-from outlast.plugins._stack.next_steps import naming_next_steps
-from outlast.plugins.postgres.importers.cluster_file import checked, cluster_text
-from outlast.plugins.postgres.importers.evidence import ImportedFact, ImportOptions, location
-from outlast.plugins.postgres.importers.importing import Imported, import_files
-from outlast.plugins.postgres.importers.this_machine import ThisMachine
-from outlast.report.literal import literal_text
+from outlast._internal.base.config import to_document
+from outlast._internal.base.config.importers.base import Action, At, ImportNote
+from outlast._internal.base.config.importers.registry import IMPORTERS
+from outlast._internal.base.lab_differences import ACCEPT_OPTION, decisive_summary, described
+from outlast._internal.base.wording import plural
+from outlast._internal.deployment.formats.units import enabled_units
+from outlast._internal.deployment.loose.saving import save
+from outlast._internal.deployment.stack.clusters import place
+from outlast._internal.frontends.cli.console import ERR
+from outlast._internal.frontends.cli.differences import accept_option
+from outlast._internal.frontends.cli.options import OutputFile, json_option
+from outlast._internal.frontends.cli.output import MANNER, print_json, write_file
+from outlast._internal.places.as_written.differences.gaps import note_gaps
+from outlast._internal.results.report.literal import literal_text
+from outlast._internal.review.next_steps import naming_next_steps
+from outlast._internal.translate.cluster_file import checked, cluster_text
+from outlast._internal.translate.evidence import ImportedFact, ImportOptions, location
+from outlast._internal.translate.importing import Imported, import_files
+from outlast._internal.translate.this_machine import ThisMachine
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 
 @click.command("import")

@@ -6,13 +6,13 @@ from typing import Final
 
 import click
 
-from outlast.cli.console import Reporter
-from outlast.cli.options import json_option
-from outlast.cli.output import asynchronous, print_json, say
-from outlast.plugins._stack.packages import PACKAGES, install_program, program_folder
-from outlast.plugins._stack.versions.patroni_fetch import fetch_patroni, patroni_folder
-from outlast.plugins.postgres.builds.fetch import fetch, fetched
-from outlast.plugins.postgres.builds.install import find
+from outlast._internal.frontends.cli.console import Reporter
+from outlast._internal.frontends.cli.options import json_option
+from outlast._internal.frontends.cli.output import asynchronous, print_json, say
+from outlast._internal.places.as_written.software.packages import PACKAGES, install_program, program_folder
+from outlast._internal.places.as_written.software.patroni_fetch import fetch_patroni, patroni_folder
+from outlast._internal.postgres.builds.fetch import fetch, fetched
+from outlast._internal.postgres.builds.install import find
 
 
 @click.command()

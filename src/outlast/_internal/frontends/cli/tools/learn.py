@@ -9,12 +9,11 @@ from typing import Any, Final
 
 import click
 
-import outlast
-from outlast.cli.output import say
-from outlast.config.document import read_document
-from outlast.errors import ConfigError
+from outlast._internal.base.config.document import read_document
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.frontends.cli.output import say
 
-FOLDER: Final = Path(outlast.__file__).parent / "lessons"
+FOLDER: Final = Path(__file__).parents[1] / "lessons"
 WIDTH: Final = 80
 
 
@@ -52,7 +51,7 @@ def _teach(number: int, known: tuple[Mapping[str, Any], ...]) -> int:
     words = ["drill", *lesson["drill"]]
     say(f"\noutlast {' '.join(words)}\n")
     # Imported here, because cli.main is the module that loads and runs this command.
-    from outlast.cli.main import run
+    from outlast._internal.frontends.cli.main import run
 
     code = run(words)
     if code not in (0, 1):  # neither pass nor fail, so the drill has not answered the question

@@ -10,37 +10,37 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.cli.command_table import GROUPS
-from outlast.cli.console import ERR, OUT, table
-from outlast.cli.options import json_option
-from outlast.cli.output import print_json, run_async, warn
-from outlast.cli.tools.catalogue import (
+from outlast._internal.base.errors import ConfigError, HistoryError, PluginError, UnavailableError
+from outlast._internal.base.registry import default_system
+from outlast._internal.frontends.cli.command_table import GROUPS
+from outlast._internal.frontends.cli.console import ERR, OUT, table
+from outlast._internal.frontends.cli.options import json_option
+from outlast._internal.frontends.cli.output import print_json, run_async, warn
+from outlast._internal.frontends.cli.tools.catalogue import (
     ALERTS_DRILL,
     ALERTS_TITLE,
     first_sentence,
     leading_comment,
     workload_about,
 )
-from outlast.errors import ConfigError, HistoryError, PluginError, UnavailableError
-from outlast.history.assessment_store import FILE as ASSESSMENT_FILE
-from outlast.history.assessment_store import load_assessment
-from outlast.history.campaigns import FILE as CAMPAIGN_FILE
-from outlast.history.campaigns import CampaignStore
-from outlast.history.envelope import RUN_VERSION, read_envelope
-from outlast.history.live import read_live
-from outlast.history.matrices import FILE as MATRIX_FILE
-from outlast.history.matrices import load_matrix
-from outlast.hosts.state import labs_folder, run_folders
-from outlast.registry import default_system
-from outlast.report.literal import literal_text
+from outlast._internal.lab.hosts.state import labs_folder, run_folders
+from outlast._internal.results.history.assessment_store import FILE as ASSESSMENT_FILE
+from outlast._internal.results.history.assessment_store import load_assessment
+from outlast._internal.results.history.campaigns import FILE as CAMPAIGN_FILE
+from outlast._internal.results.history.campaigns import CampaignStore
+from outlast._internal.results.history.envelope import RUN_VERSION, read_envelope
+from outlast._internal.results.history.live import read_live
+from outlast._internal.results.history.matrices import FILE as MATRIX_FILE
+from outlast._internal.results.history.matrices import load_matrix
+from outlast._internal.results.report.literal import literal_text
 
 if TYPE_CHECKING:
-    from outlast.faults.base import Fault
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
+    from outlast._internal.drill.faults.base import Fault
 
 
 def _presets() -> list[dict[str, JSON]]:
-    from outlast.config.loader import PRESETS
+    from outlast._internal.base.config.loader import PRESETS
 
     rows: list[dict[str, JSON]] = []
     for name, path in sorted(PRESETS.items()):
@@ -50,7 +50,7 @@ def _presets() -> list[dict[str, JSON]]:
 
 
 def _systems() -> list[dict[str, JSON]]:
-    from outlast.systems.registry import SYSTEMS
+    from outlast._internal.lab.interfaces.registry import SYSTEMS
 
     return [
         {"name": name, "about": first_sentence(type(each).__doc__ or "")} for name, each in SYSTEMS.items()
@@ -58,7 +58,7 @@ def _systems() -> list[dict[str, JSON]]:
 
 
 def _rules() -> list[dict[str, JSON]]:
-    from outlast.plugins._deployment.review.catalog import all_rules
+    from outlast._internal.review.catalog import all_rules
 
     return [
         {"name": rule.name, "severity": rule.severity, "title": rule.title} for rule in all_rules().values()
@@ -66,13 +66,13 @@ def _rules() -> list[dict[str, JSON]]:
 
 
 def _routes() -> list[dict[str, JSON]]:
-    from outlast.config.choices import route_names
+    from outlast._internal.base.config.choices import route_names
 
     return [{"name": name} for name in dict.fromkeys(route_names())]
 
 
 def _drills() -> list[dict[str, JSON]]:
-    from outlast.config.loader import DRILLS, drill_document, drill_suites
+    from outlast._internal.base.config.loader import DRILLS, drill_document, drill_suites
 
     rows: list[dict[str, JSON]] = []
     for suite, names in drill_suites().items():
@@ -84,7 +84,7 @@ def _drills() -> list[dict[str, JSON]]:
 
 
 def _suites() -> list[dict[str, JSON]]:
-    from outlast.experiments.suites.definition import load_suite, suite_names
+    from outlast._internal.experiments.suites.definition import load_suite, suite_names
 
     suites = []
     for name in suite_names():
@@ -109,9 +109,9 @@ def _suites() -> list[dict[str, JSON]]:
 
 def _faults() -> list[dict[str, JSON]]:
     """List the faults, and whether this user can inject each into the default cluster on this machine."""
-    from outlast.clusters import lifecycle
-    from outlast.config import load_cluster
-    from outlast.faults.registry import FAULTS, faults
+    from outlast._internal.base.config import load_cluster
+    from outlast._internal.drill.faults.registry import FAULTS, faults
+    from outlast._internal.lab.clusters import lifecycle
 
     async def ask() -> list[dict[str, JSON]]:
         try:
@@ -137,7 +137,7 @@ def _fault(fault: Fault, reason: str | None) -> dict[str, JSON]:
 
 
 def _workloads() -> list[dict[str, JSON]]:
-    from outlast.workloads import WORKLOADS
+    from outlast._internal.drill.workloads import WORKLOADS
 
     return [
         {
@@ -151,13 +151,13 @@ def _workloads() -> list[dict[str, JSON]]:
 
 
 def _settings() -> list[dict[str, JSON]]:
-    from outlast.config.settings import settings
+    from outlast._internal.base.config.settings import settings
 
     return [asdict(setting) for setting in settings()]
 
 
 def _checks() -> list[dict[str, JSON]]:
-    from outlast.checkers.definition import CHECKS, LIMITS
+    from outlast._internal.results.checkers.definition import CHECKS, LIMITS
 
     return [
         {
@@ -174,7 +174,7 @@ def _checks() -> list[dict[str, JSON]]:
 
 
 def _dashboards() -> list[dict[str, JSON]]:
-    from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
+    from outlast._internal.monitoring.grafana.catalogue import DASHBOARDS
 
     return [
         {"name": board.file, "title": board.title, "uid": board.uid, "about": board.about}
@@ -183,7 +183,7 @@ def _dashboards() -> list[dict[str, JSON]]:
 
 
 def _alerts() -> list[dict[str, JSON]]:
-    from outlast.plugins.monitoring.prometheus import alerts
+    from outlast._internal.monitoring.prometheus import alerts
 
     return [asdict(alert) for alert in alerts()]
 
@@ -229,7 +229,7 @@ def _readable_run(folder: Path) -> dict[str, JSON]:
             raise HistoryError("not a valid run", file=str(folder / "run.json"))
         return {"name": folder.name, "system": document.get("system"), "verdict": document.get("verdict")}
     if (folder / CAMPAIGN_FILE).exists():
-        from outlast.report.campaign_report import campaign_verdict
+        from outlast._internal.results.report.campaign_report import campaign_verdict
 
         store = CampaignStore.load(folder)
         return {"name": folder.name, "system": None, "verdict": campaign_verdict(store.runs).value}

@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Any
 
 from pydantic import TypeAdapter
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.drill import DrillSpec
-from outlast.config.limits import LIMITS
-from outlast.faults.registry import faults
-from outlast.workloads import WORKLOADS
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.drill import DrillSpec
+from outlast._internal.base.config.limits import LIMITS
+from outlast._internal.drill.faults.registry import faults
+from outlast._internal.drill.workloads import WORKLOADS
 
 if TYPE_CHECKING:
-    from outlast.history.documents import JSON
+    from outlast._internal.base.documents import JSON
 
 
 def schema(kind: str) -> dict[str, JSON]:

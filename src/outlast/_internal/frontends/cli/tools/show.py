@@ -9,20 +9,20 @@ from typing import Final, NamedTuple
 
 import click
 
-from outlast.checkers.definition import LIMITS
-from outlast.cli.options import json_option
-from outlast.cli.output import print_json, say
-from outlast.cli.tools import descriptions
-from outlast.cli.tools.catalogue import ALERTS_DRILL
-from outlast.cli.tools.description_text import as_text
-from outlast.config import DrillSpec, drill_names, load_any, preset_names
-from outlast.errors import ConfigError
-from outlast.experiments.drill_formats import format_of
-from outlast.experiments.suites.definition import suite_names
-from outlast.faults.registry import FAULTS
-from outlast.history.wording import joined
-from outlast.run.manual_drill import BY_HAND
-from outlast.workloads import WORKLOADS
+from outlast._internal.base.config import DrillSpec, drill_names, load_any, preset_names
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.wording import joined
+from outlast._internal.drill.faults.registry import FAULTS
+from outlast._internal.drill.run.manual_drill import BY_HAND
+from outlast._internal.drill.workloads import WORKLOADS
+from outlast._internal.experiments.drill_formats import format_of
+from outlast._internal.experiments.suites.definition import suite_names
+from outlast._internal.frontends.cli.options import json_option
+from outlast._internal.frontends.cli.output import print_json, say
+from outlast._internal.frontends.cli.tools import descriptions
+from outlast._internal.frontends.cli.tools.catalogue import ALERTS_DRILL
+from outlast._internal.frontends.cli.tools.description_text import as_text
+from outlast._internal.results.checkers.definition import LIMITS
 
 
 class Showable(NamedTuple):
@@ -39,7 +39,7 @@ class Showable(NamedTuple):
 
 def _rule_names() -> Iterable[str]:
     # Imported here, because most names are resolved without the rule catalog.
-    from outlast.plugins._deployment.review.catalog import all_rules
+    from outlast._internal.review.catalog import all_rules
 
     return all_rules()
 

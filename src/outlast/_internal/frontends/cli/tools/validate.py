@@ -9,8 +9,13 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.cli._differences import warn_of_differences
-from outlast.cli.options import (
+from outlast._internal.base.config import load_any, split_overrides
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.wording import plural
+from outlast._internal.drill.run.manual_drill import BY_HAND
+from outlast._internal.experiments.drill_formats import format_of
+from outlast._internal.frontends.cli.differences import warn_of_differences
+from outlast._internal.frontends.cli.options import (
     RunOptions,
     bin_option,
     collect,
@@ -23,20 +28,15 @@ from outlast.cli.options import (
     runtime_option,
     set_option,
 )
-from outlast.cli.output import print_json, say
-from outlast.cli.tools.catalogue import ALERTS_DRILL
-from outlast.clusters.spec_refusal import spec_refusal
-from outlast.config import load_any, split_overrides
-from outlast.errors import ConfigError
-from outlast.experiments.drill_formats import format_of
-from outlast.history.wording import plural
-from outlast.plugins.postgres._own_data.check import check_data
-from outlast.plugins.postgres.datasets.load import check_dataset
-from outlast.run.manual_drill import BY_HAND
+from outlast._internal.frontends.cli.output import print_json, say
+from outlast._internal.frontends.cli.tools.catalogue import ALERTS_DRILL
+from outlast._internal.lab.clusters.spec_refusal import spec_refusal
+from outlast._internal.postgres.datasets.load import check_dataset
+from outlast._internal.postgres.own_data.check import check_data
 
 if TYPE_CHECKING:
-    from outlast.config import ClusterSpec, DrillSpec
-    from outlast.history.documents import JSON
+    from outlast._internal.base.config import ClusterSpec, DrillSpec
+    from outlast._internal.base.documents import JSON
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,7 +103,7 @@ def _loaded(file: str, overrides: Sequence[str]) -> tuple[ClusterSpec, ...] | Dr
         return load_any(file, overrides)
     except ConfigError as error:
         # Imported here, because it loads all the importers, which is slow.
-        from outlast.plugins._stack.next_steps import with_next_steps
+        from outlast._internal.review.next_steps import with_next_steps
 
         raise with_next_steps(error, [file], is_translating=False) from None
 
@@ -111,14 +111,14 @@ def _loaded(file: str, overrides: Sequence[str]) -> tuple[ClusterSpec, ...] | Dr
 def _drill(file: str, options: ValidateOptions, overrides: Sequence[str]) -> tuple[dict[str, JSON], str]:
     """Validate ``file``, which is anything that ``outlast drill`` can run. Return a JSON description and a summary."""
     # Imported here, because validating a cluster file does not need the drill commands.
-    from outlast.cli.experiments import _drill_options, drills
+    from outlast._internal.frontends.cli.experiments import drill_options, drills
 
     name, duration_s = Path(file).stem, None
     if suffix := format_of(file):
-        _drill_options.read_foreign([file], suffix, _drill_options.DrillOptions(**asdict(options)))
+        drill_options.read_foreign([file], suffix, drill_options.DrillOptions(**asdict(options)))
         summary = f"a valid {suffix} file"
     elif file == ALERTS_DRILL:
-        spec = _drill_options.alerts_cluster(options, split_overrides(overrides)[0])
+        spec = drill_options.alerts_cluster(options, split_overrides(overrides)[0])
         if illegal := spec_refusal(spec):
             raise ConfigError(illegal, file=options.system)
         summary = f"on cluster {spec.name}"

@@ -7,9 +7,9 @@ from typing import Annotated, TypeAlias
 from fastapi import Depends, Request
 from fastapi.responses import JSONResponse
 
-from outlast.web.api.models import Preview
-from outlast.web.hub import Hub
-from outlast.web.intents import Intent
+from outlast._internal.frontends.web.api.models import Preview
+from outlast._internal.frontends.web.hub import Hub
+from outlast._internal.frontends.web.intents import Intent
 
 
 def _hub_of(request: Request) -> Hub:

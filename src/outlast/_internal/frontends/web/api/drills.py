@@ -8,10 +8,10 @@ from typing import Any
 from fastapi import APIRouter
 from fastapi.responses import JSONResponse
 
-from outlast.config import drill_suites, preset_names
-from outlast.web import intents
-from outlast.web.api.actions import HubDependency, start
-from outlast.web.api.models import ANSWERS, DrillRequest, Name
+from outlast._internal.base.config import drill_suites, preset_names
+from outlast._internal.frontends.web import intents
+from outlast._internal.frontends.web.api.actions import HubDependency, start
+from outlast._internal.frontends.web.api.models import ANSWERS, DrillRequest, Name
 
 router = APIRouter(prefix="/api/v1")
 

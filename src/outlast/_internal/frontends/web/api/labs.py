@@ -8,10 +8,16 @@ from typing import Annotated, Any
 from fastapi import APIRouter, Depends
 from starlette.exceptions import HTTPException
 
-from outlast.clusters import lookup
-from outlast.web import intents
-from outlast.web.api.actions import HubDependency, start
-from outlast.web.api.models import ANSWERS, ActionRequest, InjectRequest, Name, SwitchoverRequest
+from outlast._internal.frontends.web import intents
+from outlast._internal.frontends.web.api.actions import HubDependency, start
+from outlast._internal.frontends.web.api.models import (
+    ANSWERS,
+    ActionRequest,
+    InjectRequest,
+    Name,
+    SwitchoverRequest,
+)
+from outlast._internal.lab.clusters import lookup
 
 router = APIRouter(prefix="/api/v1/labs")
 

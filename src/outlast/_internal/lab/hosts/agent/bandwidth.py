@@ -10,9 +10,9 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.net.base import NETEM_DELAY_MS_MAX
-from outlast.net.rtnetlink import RtNetlink
-from outlast.net.ruleset import HTB_MAJOR, TrafficClass
+from outlast._internal.lab.net.base import NETEM_DELAY_MS_MAX
+from outlast._internal.lab.net.rtnetlink import RtNetlink
+from outlast._internal.lab.net.ruleset import HTB_MAJOR, TrafficClass
 
 _ROOT: Final = HTB_MAJOR << 16
 _QUEUE_MS: Final = 200  # the queueing delay at a bandwidth limit when the queue is full

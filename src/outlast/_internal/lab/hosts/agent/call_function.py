@@ -1,6 +1,6 @@
 """Runs a Python function in a new interpreter.
 
-    python -m outlast.hosts.agent.call_function NAME FUNCTION ARGUMENT…
+    python -m outlast._internal.lab.hosts.agent.call_function NAME FUNCTION ARGUMENT…
 
 A host's init process normally forks and calls the function directly. A host with a simulated clock needs a
 new interpreter instead, because the dynamic loader preloads the clock library only on exec.
@@ -11,7 +11,7 @@ from __future__ import annotations
 import importlib
 import sys
 
-from outlast.hosts.agent import syscalls
+from outlast._internal.lab.hosts.agent import syscalls
 
 if __name__ == "__main__":
     syscalls.set_process_name(sys.argv[1])

@@ -23,9 +23,9 @@ import time
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.hosts.state import cache_folder
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.state import cache_folder
 
 FILE: Final = "clock"
 SOURCE: Final = Path(__file__).with_name("clock.c")
@@ -73,7 +73,7 @@ def unavailable() -> str | None:
 
 
 class HostClock:
-    """The clock of the host whose directory is ``folder``. Implements ``outlast.hosts.base.Clock``."""
+    """The clock of the host whose directory is ``folder``. Implements ``lab.hosts.base.Clock``."""
 
     def __init__(self, folder: Path) -> None:
         self._file = folder / FILE

@@ -13,9 +13,9 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from pathlib import Path
 
-from outlast.hosts.agent.messages import INIT_SOCKET
-from outlast.hosts.agent.request_client import ask
-from outlast.hosts.base import Host
+from outlast._internal.lab.hosts.agent.messages import INIT_SOCKET
+from outlast._internal.lab.hosts.agent.request_client import ask
+from outlast._internal.lab.hosts.base import Host
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,12 +10,12 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.hosts.agent import exit_watch, memory
-from outlast.hosts.agent.clocks import HostClock
-from outlast.hosts.agent.memory import HostMemory
-from outlast.hosts.agent.programs import HostProcess, Programs
-from outlast.hosts.base import Disk, Program
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.hosts.agent import exit_watch, memory
+from outlast._internal.lab.hosts.agent.clocks import HostClock
+from outlast._internal.lab.hosts.agent.memory import HostMemory
+from outlast._internal.lab.hosts.agent.programs import HostProcess, Programs
+from outlast._internal.lab.hosts.base import Disk, Program
 
 _ENDING: Final = (signals.SIGTERM, signals.SIGINT, signals.SIGQUIT, signals.SIGKILL)
 

@@ -16,17 +16,17 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from outlast.hosts.agent import messages, probing, syscalls
-from outlast.hosts.agent.bandwidth import Bandwidth
-from outlast.hosts.agent.kernel_support import KernelSupport
-from outlast.hosts.agent.queues import Queues, jobs
-from outlast.hosts.agent.request_server import RequestServer
-from outlast.hosts.agent.wired_host import SEGMENTS_MAX, WiredHost
-from outlast.net import probe, sockets
-from outlast.net.base import Rule
-from outlast.net.netlink import Netlink
-from outlast.net.rtnetlink import RtNetlink, index_of
-from outlast.net.ruleset import (
+from outlast._internal.lab.hosts.agent import messages, probing, syscalls
+from outlast._internal.lab.hosts.agent.bandwidth import Bandwidth
+from outlast._internal.lab.hosts.agent.kernel_support import KernelSupport
+from outlast._internal.lab.hosts.agent.queues import Queues, jobs
+from outlast._internal.lab.hosts.agent.request_server import RequestServer
+from outlast._internal.lab.hosts.agent.wired_host import SEGMENTS_MAX, WiredHost
+from outlast._internal.lab.net import probe, sockets
+from outlast._internal.lab.net.base import Rule
+from outlast._internal.lab.net.netlink import Netlink
+from outlast._internal.lab.net.rtnetlink import RtNetlink, index_of
+from outlast._internal.lab.net.ruleset import (
     cable_table,
     counts_packets,
     host_table,

@@ -11,13 +11,13 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
 from typing import Final
 
-from outlast.hosts.agent import messages
-from outlast.net import nft, sockets
-from outlast.net.base import KernelPart, Rule
-from outlast.net.netlink import Netlink, NetlinkMessage
-from outlast.net.queue import Queue
-from outlast.net.rtnetlink import LOOPBACK, RtNetlink
-from outlast.net.ruleset import with_netem
+from outlast._internal.lab.hosts.agent import messages
+from outlast._internal.lab.net import nft, sockets
+from outlast._internal.lab.net.base import KernelPart, Rule
+from outlast._internal.lab.net.netlink import Netlink, NetlinkMessage
+from outlast._internal.lab.net.queue import Queue
+from outlast._internal.lab.net.rtnetlink import LOOPBACK, RtNetlink
+from outlast._internal.lab.net.ruleset import with_netem
 
 _TABLE: Final = "outlast-trial"
 _CHAIN: Final = "trial"

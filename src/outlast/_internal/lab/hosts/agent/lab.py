@@ -23,17 +23,17 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final, Generic, NotRequired, TypedDict, TypeVar
 
-from outlast.clock import now_ns
-from outlast.errors import HostError
-from outlast.files import write_atomic
-from outlast.hosts import certificates
-from outlast.hosts.agent.host import AgentHost
-from outlast.hosts.agent.messages import GATE_SOCKET, INIT_SOCKET
-from outlast.hosts.agent.programs import Programs
-from outlast.hosts.agent.request_client import RequestClient, ask
-from outlast.hosts.base import Ability, Completed, Program, PublishedPort
-from outlast.hosts.ports import bind_port
-from outlast.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.lab.hosts import certificates
+from outlast._internal.lab.hosts.agent.host import AgentHost
+from outlast._internal.lab.hosts.agent.messages import GATE_SOCKET, INIT_SOCKET
+from outlast._internal.lab.hosts.agent.programs import Programs
+from outlast._internal.lab.hosts.agent.request_client import RequestClient, ask
+from outlast._internal.lab.hosts.base import Ability, Completed, Program, PublishedPort
+from outlast._internal.lab.hosts.ports import bind_port
 
 STATE_NAME: Final = "lab.json"
 LOCK_NAME: Final = "lab.lock"

@@ -21,13 +21,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.errors import HostError
-from outlast.files import write_atomic
-from outlast.hosts.agent import cgroups
-from outlast.hosts.agent.programs import Programs
-from outlast.hosts.base import Program
-from outlast.timeout_scaling import scaled_deadline_ns
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.base.timeout_scaling import scaled_deadline_ns
+from outlast._internal.lab.hosts.agent import cgroups
+from outlast._internal.lab.hosts.agent.programs import Programs
+from outlast._internal.lab.hosts.base import Program
 
 CONTROLLER: Final = "memory"
 FOLDER: Final = "memory"
@@ -197,7 +197,7 @@ class Limited:
 
 
 class HostMemory:
-    """The memory limit for programs on one host. Implements ``outlast.hosts.base.Memory``."""
+    """The memory limit for programs on one host. Implements ``lab.hosts.base.Memory``."""
 
     def __init__(self, lab_folder: Path, host: Programs) -> None:
         self._host = host

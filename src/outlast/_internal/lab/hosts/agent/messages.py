@@ -18,7 +18,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HostError
+from outlast._internal.base.errors import HostError
 
 INIT_SOCKET: Final = "init.sock"
 """The socket on which the agent listens, in the directory of its host or lab."""

@@ -10,18 +10,26 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.errors import HostError
-from outlast.hosts.agent import messages
-from outlast.hosts.agent.messages import WIRES_SOCKET
-from outlast.hosts.agent.request_client import RequestClient
-from outlast.hosts.base import Host
-from outlast.net.base import Conditions, Conversation, KernelPart, Link, Measurement, Rule, RulePlan
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.hosts.agent import messages
+from outlast._internal.lab.hosts.agent.messages import WIRES_SOCKET
+from outlast._internal.lab.hosts.agent.request_client import RequestClient
+from outlast._internal.lab.hosts.base import Host
+from outlast._internal.lab.net.base import (
+    Conditions,
+    Conversation,
+    KernelPart,
+    Link,
+    Measurement,
+    Rule,
+    RulePlan,
+)
 
 _GRACE_S: Final = 10.0
 
 
 class AgentNet:
-    """Controls and probes the network between a lab's hosts. Implements ``outlast.net.base.Net``."""
+    """Controls and probes the network between a lab's hosts. Implements ``lab.net.base.Net``."""
 
     def __init__(self, folder: Path, hosts: Mapping[str, Host]) -> None:
         self._folder = folder

@@ -15,13 +15,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NoReturn
 
-from outlast.hosts.agent import messages
-from outlast.hosts.agent.kernel_support import KernelSupport
-from outlast.hosts.agent.messages import INIT_SOCKET, WIRES_SOCKET
-from outlast.hosts.agent.probing import ConnectionsWanted
-from outlast.hosts.agent.request_server import RequestServer
-from outlast.hosts.agent.rule_table import RuleTable
-from outlast.net.rtnetlink import RtNetlink
+from outlast._internal.lab.hosts.agent import messages
+from outlast._internal.lab.hosts.agent.kernel_support import KernelSupport
+from outlast._internal.lab.hosts.agent.messages import INIT_SOCKET, WIRES_SOCKET
+from outlast._internal.lab.hosts.agent.probing import ConnectionsWanted
+from outlast._internal.lab.hosts.agent.request_server import RequestServer
+from outlast._internal.lab.hosts.agent.rule_table import RuleTable
+from outlast._internal.lab.net.rtnetlink import RtNetlink
 
 _OFF: Final = (errno.ECONNREFUSED, errno.ENOENT, errno.ECONNRESET, errno.EPIPE)
 _ANSWER_TIMEOUT_S: Final = 5.0
@@ -31,7 +31,7 @@ _ANSWER_TIMEOUT_S: Final = 5.0
 class RemoteHost:
     """A lab host that is controlled by sending requests to the agent process that runs on it.
 
-    Implements ``outlast.hosts.agent.probing.ProbedHost``.
+    Implements ``lab.hosts.agent.probing.ProbedHost``.
     """
 
     name: str

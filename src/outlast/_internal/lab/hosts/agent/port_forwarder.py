@@ -14,10 +14,10 @@ import socket
 from pathlib import Path
 from typing import Final, NoReturn
 
-from outlast.hosts.agent import messages
-from outlast.hosts.agent.messages import GATE_SOCKET
-from outlast.hosts.agent.reject_connection import send_to_next_host
-from outlast.hosts.agent.request_server import log
+from outlast._internal.lab.hosts.agent import messages
+from outlast._internal.lab.hosts.agent.messages import GATE_SOCKET
+from outlast._internal.lab.hosts.agent.reject_connection import send_to_next_host
+from outlast._internal.lab.hosts.agent.request_server import log
 
 CHUNK_BYTES: Final = 256 * 1024
 CONNECT_TIMEOUT_S: Final = 5.0

@@ -13,11 +13,11 @@ from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from typing import Final, Protocol
 
-from outlast.hosts.agent import messages
-from outlast.hosts.agent.children import run_in_child
-from outlast.hosts.agent.request_server import answer
-from outlast.net import probe, sockets
-from outlast.net.sockets import TcpConnection
+from outlast._internal.lab.hosts.agent import messages
+from outlast._internal.lab.hosts.agent.children import run_in_child
+from outlast._internal.lab.hosts.agent.request_server import answer
+from outlast._internal.lab.net import probe, sockets
+from outlast._internal.lab.net.sockets import TcpConnection
 
 CONNECTIONS_SHOWN: Final = 1000  # limits the connections listed, so that a reply fits in one message
 

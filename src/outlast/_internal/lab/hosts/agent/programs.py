@@ -13,17 +13,17 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast._private_files import write_private
-from outlast.errors import HostError
-from outlast.hosts import certificates
-from outlast.hosts.agent import messages, syscalls
-from outlast.hosts.agent.clocks import HostClock
-from outlast.hosts.agent.messages import INIT_SOCKET
-from outlast.hosts.agent.request_client import RequestClient, ask
-from outlast.hosts.base import Completed, ProcessInfo, Program
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.private_files import write_private
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts import certificates
+from outlast._internal.lab.hosts.agent import messages, syscalls
+from outlast._internal.lab.hosts.agent.clocks import HostClock
+from outlast._internal.lab.hosts.agent.messages import INIT_SOCKET
+from outlast._internal.lab.hosts.agent.request_client import RequestClient, ask
+from outlast._internal.lab.hosts.base import Completed, ProcessInfo, Program
 
-CALLED: Final = "outlast.hosts.agent.call_function"
+CALLED: Final = "outlast._internal.lab.hosts.agent.call_function"
 OUTPUT_BYTES_MAX: Final = 64 * 1024 * 1024
 PASSFILE: Final = "pgpass"
 """The name of the libpq password file in a host's directory."""

@@ -22,20 +22,20 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.hosts.agent import syscalls
-from outlast.hosts.agent.children import run_in_child
-from outlast.hosts.agent.wired_host import WiredHost, is_alive
-from outlast.net.base import Rule
-from outlast.net.netlink import Netlink, NetlinkMessage
-from outlast.net.queue import Damage, Handler, Queue, holding, serve
-from outlast.net.ruleset import (
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.agent import syscalls
+from outlast._internal.lab.hosts.agent.children import run_in_child
+from outlast._internal.lab.hosts.agent.wired_host import WiredHost, is_alive
+from outlast._internal.lab.net.base import Rule
+from outlast._internal.lab.net.netlink import Netlink, NetlinkMessage
+from outlast._internal.lab.net.queue import Damage, Handler, Queue, holding, serve
+from outlast._internal.lab.net.ruleset import (
     damaged_queue,
     held_queue,
     queue_table,
     remove_queue_table,
     silence_queue_table,
 )
-from outlast.timeout_scaling import scaled
 
 _PROCESS: Final = "lab-queues"
 _ANSWER_TIMEOUT_S: Final = 1.0

@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.hosts.agent import messages
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.agent import messages
 
 REQUEST_TIMEOUT_S: Final = 15.0
 

@@ -12,7 +12,7 @@ import socket
 import traceback
 from collections.abc import Callable
 
-from outlast.hosts.agent import messages
+from outlast._internal.lab.hosts.agent import messages
 
 Handler = Callable[[messages.Message, list[int], socket.socket], messages.Message | None]
 """The type of a request handler, which takes the request, its file descriptors and its connection.

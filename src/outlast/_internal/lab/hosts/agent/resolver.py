@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from outlast.hosts.agent.syscalls import MS_BIND, mount
+from outlast._internal.lab.hosts.agent.syscalls import MS_BIND, mount
 
 HOSTS: Final = "etc/hosts"
 RESOLV_CONF: Final = "etc/resolv.conf"

@@ -13,11 +13,11 @@ from abc import ABC, abstractmethod
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from outlast.hosts.agent import messages, probing
-from outlast.hosts.agent.kernel_support import KernelSupport
-from outlast.hosts.agent.probing import ProbedHost
-from outlast.hosts.agent.request_server import RequestServer
-from outlast.net.base import Rule
+from outlast._internal.lab.hosts.agent import messages, probing
+from outlast._internal.lab.hosts.agent.kernel_support import KernelSupport
+from outlast._internal.lab.hosts.agent.probing import ProbedHost
+from outlast._internal.lab.hosts.agent.request_server import RequestServer
+from outlast._internal.lab.net.base import Rule
 
 RULES_MAX: Final = 4096
 

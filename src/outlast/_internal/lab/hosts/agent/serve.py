@@ -22,9 +22,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NoReturn
 
-from outlast.hosts.agent import messages, syscalls
-from outlast.hosts.agent.messages import INIT_SOCKET
-from outlast.hosts.agent.request_server import RequestServer, answer, log
+from outlast._internal.lab.hosts.agent import messages, syscalls
+from outlast._internal.lab.hosts.agent.messages import INIT_SOCKET
+from outlast._internal.lab.hosts.agent.request_server import RequestServer, answer, log
 
 FILES_MAX: Final = 65536
 EXITS_KEPT: Final = 1024

@@ -12,8 +12,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.hosts.agent import probing, syscalls
-from outlast.net import probe
+from outlast._internal.lab.hosts.agent import probing, syscalls
+from outlast._internal.lab.net import probe
 
 SEGMENTS_MAX: Final = 65535
 """The default maximum number of segments that a device combines into one GSO packet."""

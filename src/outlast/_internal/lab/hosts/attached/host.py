@@ -6,10 +6,10 @@ import signal as signals
 from collections.abc import Sequence
 from typing import NoReturn
 
-from outlast.errors import HostError
-from outlast.hosts.agent.host import AgentHost
-from outlast.hosts.agent.programs import HostProcess
-from outlast.hosts.base import ProcessInfo, Program
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.hosts.agent.host import AgentHost
+from outlast._internal.lab.hosts.agent.programs import HostProcess
+from outlast._internal.lab.hosts.base import ProcessInfo, Program
 
 
 class OutsideHost(AgentHost):

@@ -12,17 +12,17 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NoReturn
 
-from outlast.errors import UnavailableError
-from outlast.files import write_atomic
-from outlast.hosts.agent.host import AgentHost
-from outlast.hosts.agent.lab import STATE_NAME, remove_tree, saved_lab
-from outlast.hosts.agent.net import AgentNet
-from outlast.hosts.attached.host import OutsideHost
-from outlast.hosts.base import Ability, Completed, Program, PublishedPort
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.lab.hosts.agent.host import AgentHost
+from outlast._internal.lab.hosts.agent.lab import STATE_NAME, remove_tree, saved_lab
+from outlast._internal.lab.hosts.agent.net import AgentNet
+from outlast._internal.lab.hosts.attached.host import OutsideHost
+from outlast._internal.lab.hosts.base import Ability, Completed, Program, PublishedPort
 
 
 class AttachedLab:
-    """A stand-in lab for an attached cluster. Implements ``outlast.hosts.runtimes.OwnLab``.
+    """A stand-in lab for an attached cluster. Implements ``lab.hosts.runtimes.OwnLab``.
 
     Outlast does not control the machines of an attached cluster. Operations that would need such control, like
     adding a host, raise UnavailableError.

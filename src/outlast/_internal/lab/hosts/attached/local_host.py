@@ -11,11 +11,11 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.hosts.agent import syscalls
-from outlast.hosts.agent.host import AgentHost
-from outlast.hosts.agent.programs import HostProcess
-from outlast.hosts.base import Program
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.hosts.agent import syscalls
+from outlast._internal.lab.hosts.agent.host import AgentHost
+from outlast._internal.lab.hosts.agent.programs import HostProcess
+from outlast._internal.lab.hosts.base import Program
 
 POLL_S: Final = 0.01
 

@@ -9,8 +9,8 @@ from typing import Final
 
 from pydantic import TypeAdapter
 
-from outlast.hosts.attached import _network_survey
-from outlast.hosts.attached.transport import CarriedAgent
+from outlast._internal.lab.hosts.attached import network_survey
+from outlast._internal.lab.hosts.attached.transport import CarriedAgent
 
 _SURVEY_S: Final = 30.0
 
@@ -101,7 +101,7 @@ _PARSER: Final = TypeAdapter(NetworkUse)
 
 async def network_use(agent: CarriedAgent, destinations: list[str]) -> NetworkUse:
     """Survey an agent's machine, including its routes to ``destinations``. Raises HostError."""
-    source = inspect.getsource(_network_survey)
+    source = inspect.getsource(network_survey)
     return _PARSER.validate_python(
         await agent.ask("survey", _SURVEY_S, source=source, destinations=destinations)
     )

@@ -9,10 +9,10 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Final, TypeVar
 
-from outlast.errors import HostError
-from outlast.hosts.attached._start_errors import OLD_PYTHON, sudo_advice
-from outlast.hosts.attached.transport import ANSWER_TIMEOUT_S, MachineAccess
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.attached.start_errors import OLD_PYTHON, sudo_advice
+from outlast._internal.lab.hosts.attached.transport import ANSWER_TIMEOUT_S, MachineAccess
 
 _Helper = TypeVar("_Helper")
 

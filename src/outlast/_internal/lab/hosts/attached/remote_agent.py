@@ -14,7 +14,7 @@ A step has one of these forms:
     {"signal": "SIGSTOP", "to": PROCESSES}
     {"signal": "SIGKILL", "to": PROCESSES, "after_s": 3}    first waits up to 3 s for them to exit
     {"signal": "SIGKILL", "to": PROCESSES, "disarm": true}  also stops a watchdog that they had armed
-    {"nft": HEX}                                         one netlink batch; see net/ruleset.py
+    {"nft": HEX}                                         one netlink batch; see lab/net/ruleset.py
     {"nft": HEX, "owned": HEX}                           prefers "owned", whose tables vanish on agent exit
     {"run": ARGV, "timeout_s": 30, "unless": PROCESSES}  skipped if those processes are running
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.errors import HostError
+from outlast._internal.base.errors import HostError
 
 OLD_PYTHON: Final = "needs Python 3.9"
 

@@ -15,10 +15,10 @@ from dataclasses import dataclass, replace
 from types import ModuleType
 from typing import Any, Final
 
-from outlast.errors import HostError
-from outlast.hosts.attached import remote_agent
-from outlast.hosts.attached._start_errors import OLD_PYTHON
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.attached import remote_agent
+from outlast._internal.lab.hosts.attached.start_errors import OLD_PYTHON
 
 DOCKER: Final = "docker://"
 SSH: Final = "ssh://"

@@ -11,11 +11,11 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.hosts.attached import relay
-from outlast.hosts.attached._start_errors import NoRelayError
-from outlast.hosts.attached.transport import ANSWER_TIMEOUT_S, MachineAccess
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.attached import relay
+from outlast._internal.lab.hosts.attached.start_errors import NoRelayError
+from outlast._internal.lab.hosts.attached.transport import ANSWER_TIMEOUT_S, MachineAccess
 
 PING_S: Final = 0.25
 STALL_S: Final = 1.5

@@ -20,11 +20,11 @@ from operator import methodcaller
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.errors import ConfigError, HostError, UnavailableError
-from outlast.files import write_atomic
-from outlast.hosts.docker.daemon import TIMEOUT_S, MissingError, address, ask_now, choose
-from outlast.hosts.state import STARTED_PROJECT
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import ConfigError, HostError, UnavailableError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.docker.daemon import TIMEOUT_S, MissingError, address, ask_now, choose
+from outlast._internal.lab.hosts.state import STARTED_PROJECT
 
 PROJECT: Final = "com.docker.compose.project"
 START_TIMEOUT_S: Final = 1800.0

@@ -13,19 +13,19 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.errors import HostError, UnavailableError
-from outlast.hosts import accounts
-from outlast.hosts._program_folders import program_folders
-from outlast.hosts.agent import messages
-from outlast.hosts.agent.messages import INIT_SOCKET
-from outlast.hosts.agent.programs import minimal_env, psql_env
-from outlast.hosts.code_folders import code_folders
-from outlast.hosts.docker import health, interpreter
-from outlast.hosts.docker.daemon import MissingError, ask, ask_now
-from outlast.hosts.docker.image import machine_image, mounts, shared_folders
-from outlast.hosts.state import cache_folder, runs_folder
-from outlast.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.lab.hosts import accounts
+from outlast._internal.lab.hosts.agent import messages
+from outlast._internal.lab.hosts.agent.messages import INIT_SOCKET
+from outlast._internal.lab.hosts.agent.programs import minimal_env, psql_env
+from outlast._internal.lab.hosts.code_folders import code_folders
+from outlast._internal.lab.hosts.docker import health, interpreter
+from outlast._internal.lab.hosts.docker.daemon import MissingError, ask, ask_now
+from outlast._internal.lab.hosts.docker.image import machine_image, mounts, shared_folders
+from outlast._internal.lab.hosts.program_folders import program_folders
+from outlast._internal.lab.hosts.state import cache_folder, runs_folder
 
 LAB_LABEL: Final = "org.outlast.lab"
 FOLDER_LABEL: Final = "org.outlast.folder"
@@ -130,7 +130,7 @@ async def make(plan: ContainerPlan) -> str:
         cache_folder(): cache_folder()
     }
     visible = {folder: folder for folder in program_folders()} | visible
-    module = "outlast.hosts.docker.process_one"
+    module = "outlast._internal.lab.hosts.docker.process_one"
     command = [
         sys.executable,
         "-m",

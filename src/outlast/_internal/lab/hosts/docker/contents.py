@@ -12,13 +12,13 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.errors import HostError, UnavailableError
-from outlast.files import write_atomic
-from outlast.hosts.docker import interpreter
-from outlast.hosts.docker.daemon import TIMEOUT_S, MissingError, ask_now
-from outlast.hosts.docker.image import LABEL, image_id
-from outlast.hosts.state import cache_folder
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.docker import interpreter
+from outlast._internal.lab.hosts.docker.daemon import TIMEOUT_S, MissingError, ask_now
+from outlast._internal.lab.hosts.docker.image import LABEL, image_id
+from outlast._internal.lab.hosts.state import cache_folder
 
 _LIST: Final = """
 IFS=:

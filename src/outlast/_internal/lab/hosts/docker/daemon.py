@@ -11,11 +11,11 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
-from outlast.errors import HostError, OutlastError, UnavailableError
-from outlast.extras import require
-from outlast.hosts.docker import endpoint
-from outlast.hosts.ports import port_holder
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError, OutlastError, UnavailableError
+from outlast._internal.base.extras import require
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.docker import endpoint
+from outlast._internal.lab.hosts.ports import port_holder
 
 API_MIN: Final = "1.40"
 """The oldest supported Docker API version.

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-from outlast.errors import UnavailableError
+from outlast._internal.base.errors import UnavailableError
 
 HOST_VARIABLE: Final = "DOCKER_HOST"
 CONTEXT_VARIABLE: Final = "DOCKER_CONTEXT"

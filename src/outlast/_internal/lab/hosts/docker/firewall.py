@@ -15,11 +15,11 @@ import subprocess
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.hosts.agent.messages import INIT_SOCKET
-from outlast.hosts.agent.per_host_firewall import RemoteHost
-from outlast.hosts.base import Lab
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.agent.messages import INIT_SOCKET
+from outlast._internal.lab.hosts.agent.per_host_firewall import RemoteHost
+from outlast._internal.lab.hosts.base import Lab
 
 TIMEOUT_S: Final = 5.0
 ACCEPT_BRIDGED: Final = "FORWARD -i br-+ -o br-+ -m physdev --physdev-is-bridged -j ACCEPT"

@@ -8,14 +8,14 @@ import shutil
 import signal
 from pathlib import Path
 
-from outlast.errors import HostError
-from outlast.hosts.agent.host import AgentHost
-from outlast.hosts.agent.messages import INIT_SOCKET, WIRES_SOCKET, Message
-from outlast.hosts.agent.request_client import ask as ask_agent
-from outlast.hosts.disks import LoopDisk
-from outlast.hosts.docker import container
-from outlast.hosts.docker.container import ContainerPlan
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.agent.host import AgentHost
+from outlast._internal.lab.hosts.agent.messages import INIT_SOCKET, WIRES_SOCKET, Message
+from outlast._internal.lab.hosts.agent.request_client import ask as ask_agent
+from outlast._internal.lab.hosts.disks import LoopDisk
+from outlast._internal.lab.hosts.docker import container
+from outlast._internal.lab.hosts.docker.container import ContainerPlan
 
 
 class ContainerDisk(LoopDisk):

@@ -18,9 +18,9 @@ from operator import attrgetter
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.errors import UnavailableError
-from outlast.hosts.docker.daemon import MissingError, ask, ask_now, refusal
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.docker.daemon import MissingError, ask, ask_now, refusal
 
 REPOSITORY: Final = "outlast"
 LABEL: Final = "org.outlast.image"

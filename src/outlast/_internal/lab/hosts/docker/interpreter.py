@@ -18,9 +18,9 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from outlast.files import atomic_path
-from outlast.hosts.code_folders import code_folders
-from outlast.hosts.state import cache_folder
+from outlast._internal.base.files import atomic_path
+from outlast._internal.lab.hosts.code_folders import code_folders
+from outlast._internal.lab.hosts.state import cache_folder
 
 MACHINE: Final = Path("/opt/outlast/machine")
 

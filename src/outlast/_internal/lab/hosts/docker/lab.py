@@ -12,25 +12,25 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from outlast.hosts import abilities, disks, throttle
-from outlast.hosts.agent import memory
-from outlast.hosts.agent.clocks import HostClock
-from outlast.hosts.agent.lab import AgentLab, remove_tree, saved_lab
-from outlast.hosts.agent.messages import GATE_SOCKET, INIT_SOCKET, WIRES_SOCKET
-from outlast.hosts.agent.net import AgentNet
-from outlast.hosts.base import Ability, PublishedPort
-from outlast.hosts.docker import container, firewall, network
-from outlast.hosts.docker.container import ContainerPlan
-from outlast.hosts.docker.daemon import address, ask, choose, require_daemon
-from outlast.hosts.docker.health import PUBLISHED
-from outlast.hosts.docker.host import DockerHost
-from outlast.hosts.docker.image import image_id, machine_image
-from outlast.hosts.docker.process_one import LAB, hold
+from outlast._internal.lab.hosts import abilities, disks, throttle
+from outlast._internal.lab.hosts.agent import memory
+from outlast._internal.lab.hosts.agent.clocks import HostClock
+from outlast._internal.lab.hosts.agent.lab import AgentLab, remove_tree, saved_lab
+from outlast._internal.lab.hosts.agent.messages import GATE_SOCKET, INIT_SOCKET, WIRES_SOCKET
+from outlast._internal.lab.hosts.agent.net import AgentNet
+from outlast._internal.lab.hosts.base import Ability, PublishedPort
+from outlast._internal.lab.hosts.docker import container, firewall, network
+from outlast._internal.lab.hosts.docker.container import ContainerPlan
+from outlast._internal.lab.hosts.docker.daemon import address, ask, choose, require_daemon
+from outlast._internal.lab.hosts.docker.health import PUBLISHED
+from outlast._internal.lab.hosts.docker.host import DockerHost
+from outlast._internal.lab.hosts.docker.image import image_id, machine_image
+from outlast._internal.lab.hosts.docker.process_one import LAB, hold
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from outlast.hosts.runtimes import LabPlan
+    from outlast._internal.lab.hosts.runtimes import LabPlan
 
 STARTED: Final = "started"
 """A marker file in the lab's directory, which is created once the lab's agent has started."""
@@ -60,7 +60,7 @@ class DockerLab(AgentLab[DockerHost]):
 
     @classmethod
     async def create(cls, folder: Path, plan: LabPlan) -> DockerLab:
-        """Create a lab in ``folder``, which must not exist. See ``outlast.hosts.runtimes.Runtime``."""
+        """Create a lab in ``folder``, which must not exist. See ``lab.hosts.runtimes.Runtime``."""
         require_daemon()
         image = image_id(plan.image) if plan.image else await machine_image()
         subnet = ipaddress.IPv4Network(plan.subnet)

@@ -11,10 +11,10 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
-from outlast.errors import HostError, UnavailableError
-from outlast.hosts.agent.lab import saved_lab
-from outlast.hosts.docker.container import FOLDER_LABEL, labels
-from outlast.hosts.docker.daemon import MissingError, ask
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.lab.hosts.agent.lab import saved_lab
+from outlast._internal.lab.hosts.docker.container import FOLDER_LABEL, labels
+from outlast._internal.lab.hosts.docker.daemon import MissingError, ask
 
 
 async def join(lab_folder: Path, name: str, subnet: IPv4Network) -> str:

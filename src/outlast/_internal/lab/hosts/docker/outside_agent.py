@@ -22,10 +22,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.hosts.agent import messages, syscalls
-from outlast.hosts.agent.request_server import RequestServer, answer
-from outlast.hosts.attached import remote_agent
-from outlast.net.netlink import Netlink
+from outlast._internal.lab.hosts.agent import messages, syscalls
+from outlast._internal.lab.hosts.agent.request_server import RequestServer, answer
+from outlast._internal.lab.hosts.attached import remote_agent
+from outlast._internal.lab.net.netlink import Netlink
 
 _FILE_BYTES_MAX: Final = 4 << 20
 _ROOT: Final = Path("root")

@@ -1,6 +1,6 @@
 """Process 1 of a lab's containers.
 
-    python -m outlast.hosts.docker.process_one FOLDER ADDRESS [lab]
+    python -m outlast._internal.lab.hosts.docker.process_one FOLDER ADDRESS [lab]
 
 In a host's container, this is an agent that also manages the container's network (see agent/host_network.py).
 In the lab's own container, it is an agent that starts the port forwarder and the network helper process.
@@ -20,14 +20,14 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from outlast.hosts import accounts
-from outlast.hosts.agent import messages, syscalls
-from outlast.hosts.agent.host_network import OwnNet
-from outlast.hosts.agent.messages import INIT_SOCKET
-from outlast.hosts.agent.per_host_firewall import SpreadRules
-from outlast.hosts.agent.port_forwarder import Gate
-from outlast.hosts.agent.serve import HostAgent
-from outlast.hosts.docker import interpreter
+from outlast._internal.lab.hosts import accounts
+from outlast._internal.lab.hosts.agent import messages, syscalls
+from outlast._internal.lab.hosts.agent.host_network import OwnNet
+from outlast._internal.lab.hosts.agent.messages import INIT_SOCKET
+from outlast._internal.lab.hosts.agent.per_host_firewall import SpreadRules
+from outlast._internal.lab.hosts.agent.port_forwarder import Gate
+from outlast._internal.lab.hosts.agent.serve import HostAgent
+from outlast._internal.lab.hosts.docker import interpreter
 
 LAB: Final = "lab"
 _ANSWER_TIMEOUT_S: Final = 15.0

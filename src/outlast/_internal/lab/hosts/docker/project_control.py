@@ -14,18 +14,18 @@ from operator import methodcaller
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.clock import now_ns
-from outlast.errors import HostError, UnavailableError
-from outlast.hosts.agent.messages import INIT_SOCKET
-from outlast.hosts.agent.request_client import RequestClient
-from outlast.hosts.code_folders import code_folders
-from outlast.hosts.docker import container
-from outlast.hosts.docker.compose import PROJECT
-from outlast.hosts.docker.daemon import ask
-from outlast.hosts.docker.image import machine_image, mounts, shared_folders
-from outlast.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.lab.hosts.agent.messages import INIT_SOCKET
+from outlast._internal.lab.hosts.agent.request_client import RequestClient
+from outlast._internal.lab.hosts.code_folders import code_folders
+from outlast._internal.lab.hosts.docker import container
+from outlast._internal.lab.hosts.docker.compose import PROJECT
+from outlast._internal.lab.hosts.docker.daemon import ask
+from outlast._internal.lab.hosts.docker.image import machine_image, mounts, shared_folders
 
-_AGENT: Final = "outlast.hosts.docker._outside_agent"
+_AGENT: Final = "outlast._internal.lab.hosts.docker.outside_agent"
 _AGENT_CAPABILITIES: Final = (
     "SYS_PTRACE",  # to open a container's root directory and namespaces in /proc
     "SYS_ADMIN",  # to enter a container's network namespace

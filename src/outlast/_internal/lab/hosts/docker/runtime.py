@@ -1,18 +1,18 @@
-"""The Docker implementation of the runtime interface in ``hosts/runtimes.py``."""
+"""The Docker implementation of the runtime interface in ``lab/hosts/runtimes.py``."""
 
 from __future__ import annotations
 
 from pathlib import Path
 from typing import Final
 
-from outlast.hosts import abilities
-from outlast.hosts.base import Ability
-from outlast.hosts.docker.lab import DockerLab
-from outlast.hosts.runtimes import LabPlan, Runtime
+from outlast._internal.lab.hosts import abilities
+from outlast._internal.lab.hosts.base import Ability
+from outlast._internal.lab.hosts.docker.lab import DockerLab
+from outlast._internal.lab.hosts.runtimes import LabPlan, Runtime
 
 
 class DockerRuntime:
-    """Creates and opens labs of containers. Implements ``outlast.hosts.runtimes.Runtime``."""
+    """Creates and opens labs of containers. Implements ``lab.hosts.runtimes.Runtime``."""
 
     def lacks(self, ability: Ability) -> str | None:
         """Return why containers on this machine lack a feature, such as their own clock, or None if they have it."""

@@ -15,14 +15,14 @@ from operator import methodcaller
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.errors import HostError
-from outlast.files import write_atomic
-from outlast.hosts.docker.compose import PROJECT, resources
-from outlast.hosts.docker.daemon import TIMEOUT_S, MissingError, address, ask, choose
-from outlast.hosts.docker.image import machine_image, mounts, shared_folders
-from outlast.hosts.state import SCRATCH_PROJECT
-from outlast.timeout_scaling import scaled_deadline_ns
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import HostError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.base.timeout_scaling import scaled_deadline_ns
+from outlast._internal.lab.hosts.docker.compose import PROJECT, resources
+from outlast._internal.lab.hosts.docker.daemon import TIMEOUT_S, MissingError, address, ask, choose
+from outlast._internal.lab.hosts.docker.image import machine_image, mounts, shared_folders
+from outlast._internal.lab.hosts.state import SCRATCH_PROJECT
 
 FILES: Final = "project"
 """The subdirectory of the lab's directory that holds the copies of the user's files. Containers write to it."""

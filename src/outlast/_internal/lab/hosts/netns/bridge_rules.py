@@ -11,17 +11,17 @@ import socket
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from outlast.hosts.agent import syscalls
-from outlast.hosts.agent.bandwidth import Bandwidth
-from outlast.hosts.agent.kernel_support import KernelSupport
-from outlast.hosts.agent.probing import ProbedHost
-from outlast.hosts.agent.queues import Queues, jobs
-from outlast.hosts.agent.rule_table import RuleTable
-from outlast.hosts.agent.wired_host import SEGMENTS_MAX, WiredHost
-from outlast.net.base import Rule
-from outlast.net.netlink import Netlink, NetlinkMessage
-from outlast.net.rtnetlink import RtNetlink
-from outlast.net.ruleset import bridge_table, counts_packets, pairs, port_table, traffic_classes
+from outlast._internal.lab.hosts.agent import syscalls
+from outlast._internal.lab.hosts.agent.bandwidth import Bandwidth
+from outlast._internal.lab.hosts.agent.kernel_support import KernelSupport
+from outlast._internal.lab.hosts.agent.probing import ProbedHost
+from outlast._internal.lab.hosts.agent.queues import Queues, jobs
+from outlast._internal.lab.hosts.agent.rule_table import RuleTable
+from outlast._internal.lab.hosts.agent.wired_host import SEGMENTS_MAX, WiredHost
+from outlast._internal.lab.net.base import Rule
+from outlast._internal.lab.net.netlink import Netlink, NetlinkMessage
+from outlast._internal.lab.net.rtnetlink import RtNetlink
+from outlast._internal.lab.net.ruleset import bridge_table, counts_packets, pairs, port_table, traffic_classes
 
 _ATTEMPTS: Final = 3
 _BRIDGE: Final = "the bridge"

@@ -6,14 +6,14 @@ import contextlib
 from collections.abc import Sequence
 from pathlib import Path
 
-from outlast.errors import HostError
-from outlast.hosts.agent.host import AgentHost
-from outlast.hosts.agent.messages import INIT_SOCKET, WIRES_SOCKET
-from outlast.hosts.agent.programs import Programs
-from outlast.hosts.agent.request_client import ask
-from outlast.hosts.base import Program
-from outlast.hosts.disks import OPTIONS, TIMEOUT_S, LoopDisk
-from outlast.hosts.netns.lab_files import init_pid
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.hosts.agent.host import AgentHost
+from outlast._internal.lab.hosts.agent.messages import INIT_SOCKET, WIRES_SOCKET
+from outlast._internal.lab.hosts.agent.programs import Programs
+from outlast._internal.lab.hosts.agent.request_client import ask
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.hosts.disks import OPTIONS, TIMEOUT_S, LoopDisk
+from outlast._internal.lab.hosts.netns.lab_files import init_pid
 
 
 class NetnsDisk(LoopDisk):

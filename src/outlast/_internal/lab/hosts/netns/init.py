@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, NoReturn
 
-from outlast.hosts.agent import messages, syscalls
-from outlast.hosts.agent.serve import Child, HostAgent, detach, run_to_exit
+from outlast._internal.lab.hosts.agent import messages, syscalls
+from outlast._internal.lab.hosts.agent.serve import Child, HostAgent, detach, run_to_exit
 
 HOST_NAMESPACES: Final = (
     syscalls.CLONE_NEWPID

@@ -13,20 +13,20 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HostError, UnavailableError
-from outlast.hosts import abilities, accounts, disks, throttle
-from outlast.hosts.agent import memory, messages, syscalls
-from outlast.hosts.agent.clocks import HostClock
-from outlast.hosts.agent.lab import AgentLab, remove_tree, saved_lab
-from outlast.hosts.agent.messages import GATE_SOCKET, INIT_SOCKET, WIRES_SOCKET
-from outlast.hosts.agent.net import AgentNet
-from outlast.hosts.agent.request_client import ask
-from outlast.hosts.base import Ability
-from outlast.hosts.code_folders import code_folders
-from outlast.hosts.netns.host import NetnsHost
-from outlast.hosts.netns.lab_files import PID_NAME, LaunchPlan, init_pid
-from outlast.hosts.state import cache_folder, runs_folder
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts import abilities, accounts, disks, throttle
+from outlast._internal.lab.hosts.agent import memory, messages, syscalls
+from outlast._internal.lab.hosts.agent.clocks import HostClock
+from outlast._internal.lab.hosts.agent.lab import AgentLab, remove_tree, saved_lab
+from outlast._internal.lab.hosts.agent.messages import GATE_SOCKET, INIT_SOCKET, WIRES_SOCKET
+from outlast._internal.lab.hosts.agent.net import AgentNet
+from outlast._internal.lab.hosts.agent.request_client import ask
+from outlast._internal.lab.hosts.base import Ability
+from outlast._internal.lab.hosts.code_folders import code_folders
+from outlast._internal.lab.hosts.netns.host import NetnsHost
+from outlast._internal.lab.hosts.netns.lab_files import PID_NAME, LaunchPlan, init_pid
+from outlast._internal.lab.hosts.state import cache_folder, runs_folder
 
 LAUNCH_TIMEOUT_S: Final = 20.0
 END_TIMEOUT_S: Final = 20.0
@@ -179,7 +179,7 @@ class NetnsLab(AgentLab[NetnsHost]):
         launcher = await asyncio.create_subprocess_exec(
             sys.executable,
             "-m",
-            "outlast.hosts.netns.launch",
+            "outlast._internal.lab.hosts.netns.launch",
             str(self.folder),
             # The init process may import numpy and then fork. Forking is unsafe in a process with threads, so keep
             # numpy's BLAS library from starting any.

@@ -1,7 +1,7 @@
 """Starts a lab: creates new namespaces and runs the lab's init as process 1 in them.
 
-Outlast runs this as ``python -m outlast.hosts.netns.launch FOLDER`` and reads one line from its stdout, which
-is either ``ready`` or the reason for the failure. FOLDER contains launch.json (see LaunchPlan). This is a
+Outlast runs this as ``python -m outlast._internal.lab.hosts.netns.launch FOLDER`` and reads one line from its stdout,
+which is either ``ready`` or the reason for the failure. FOLDER contains launch.json (see LaunchPlan). This is a
 separate program because a multithreaded process cannot enter a user namespace.
 """
 
@@ -15,13 +15,13 @@ import sys
 from pathlib import Path
 from typing import Final, NoReturn
 
-from outlast.files import write_atomic
-from outlast.hosts import accounts
-from outlast.hosts.agent import syscalls
-from outlast.hosts.agent.port_forwarder import Gate
-from outlast.hosts.netns.init import HOST_NAMESPACES, Init
-from outlast.hosts.netns.lab_files import PID_NAME, LaunchPlan, process_start_ticks
-from outlast.hosts.netns.network_manager import Wires
+from outlast._internal.base.files import write_atomic
+from outlast._internal.lab.hosts import accounts
+from outlast._internal.lab.hosts.agent import syscalls
+from outlast._internal.lab.hosts.agent.port_forwarder import Gate
+from outlast._internal.lab.hosts.netns.init import HOST_NAMESPACES, Init
+from outlast._internal.lab.hosts.netns.lab_files import PID_NAME, LaunchPlan, process_start_ticks
+from outlast._internal.lab.hosts.netns.network_manager import Wires
 
 _LOOK_AGAIN_S: Final = 0.1
 

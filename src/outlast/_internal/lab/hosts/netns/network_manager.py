@@ -15,12 +15,12 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final, NoReturn
 
-from outlast.hosts.agent import messages, syscalls
-from outlast.hosts.agent.messages import WIRES_SOCKET
-from outlast.hosts.agent.request_server import RequestServer
-from outlast.hosts.netns.bridge_rules import BridgeRules
-from outlast.net.rtnetlink import LOOPBACK, RtNetlink, index_of
-from outlast.net.ruleset import hardware_address
+from outlast._internal.lab.hosts.agent import messages, syscalls
+from outlast._internal.lab.hosts.agent.messages import WIRES_SOCKET
+from outlast._internal.lab.hosts.agent.request_server import RequestServer
+from outlast._internal.lab.hosts.netns.bridge_rules import BridgeRules
+from outlast._internal.lab.net.rtnetlink import LOOPBACK, RtNetlink, index_of
+from outlast._internal.lab.net.ruleset import hardware_address
 
 BRIDGE: Final = "br0"
 PORT: Final = "eth0"

@@ -1,18 +1,18 @@
-"""Implements the ``Runtime`` interface of ``hosts/runtimes.py`` for labs that consist of Linux namespaces."""
+"""Implements the ``Runtime`` interface of ``lab/hosts/runtimes.py`` for labs that consist of Linux namespaces."""
 
 from __future__ import annotations
 
 from pathlib import Path
 from typing import Final
 
-from outlast.hosts import abilities
-from outlast.hosts.base import Ability
-from outlast.hosts.netns.lab import NetnsLab
-from outlast.hosts.runtimes import LabPlan, Runtime
+from outlast._internal.lab.hosts import abilities
+from outlast._internal.lab.hosts.base import Ability
+from outlast._internal.lab.hosts.netns.lab import NetnsLab
+from outlast._internal.lab.hosts.runtimes import LabPlan, Runtime
 
 
 class NetnsRuntime:
-    """Creates and opens labs of Linux namespaces. Implements ``outlast.hosts.runtimes.Runtime``."""
+    """Creates and opens labs of Linux namespaces. Implements ``lab.hosts.runtimes.Runtime``."""
 
     def lacks(self, ability: Ability) -> str | None:
         """Return the reason why hosts lack an ability on this machine, or None if they have it."""

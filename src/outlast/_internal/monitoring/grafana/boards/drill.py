@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.plugins.monitoring.grafana.model import (
+from outlast._internal.monitoring.grafana.model import (
     NODE_UP,
     REPLAY_LAG,
     ROLE,

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from outlast.plugins._deployment.formats.etcd import with_options
-from outlast.plugins._deployment.hosts import HostFile, Stack
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.etcd import latest_list
+from outlast._internal.deployment.formats.etcd import with_options
+from outlast._internal.deployment.hosts import HostFile, Stack
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.etcd import latest_list
 
 
 def start_as_new(stack: Stack) -> None:

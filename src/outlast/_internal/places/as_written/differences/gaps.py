@@ -10,19 +10,19 @@ from functools import partial
 from pathlib import PurePosixPath
 from typing import Final
 
-from outlast.plugins._deployment.commands import code_of, command_lines, invocations, without_comments
-from outlast.plugins._deployment.formats.addresses import ADDRESS, host_and_port
-from outlast.plugins._deployment.formats.consul import read_entries, with_switch_instead
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.hosts import HostFile, Stack, StackHost
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.etcd import member_of
-from outlast.plugins._deployment.model.keepalived import keepalived_of
-from outlast.plugins._deployment.services import services_of, with_units
-from outlast.plugins._stack.haproxy_gaps import fit_connections, note_haproxy_gaps
-from outlast.plugins._stack.memory_gaps import fit_memory
-from outlast.plugins._stack.packages import PACKAGES
-from outlast.plugins._stack.programs import is_fetched, layers, locate
+from outlast._internal.deployment.commands import code_of, command_lines, invocations, without_comments
+from outlast._internal.deployment.formats.addresses import ADDRESS, host_and_port
+from outlast._internal.deployment.formats.consul import read_entries, with_switch_instead
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.etcd import member_of
+from outlast._internal.deployment.model.keepalived import keepalived_of
+from outlast._internal.deployment.services import services_of, with_units
+from outlast._internal.places.as_written.differences.haproxy_gaps import fit_connections, note_haproxy_gaps
+from outlast._internal.places.as_written.differences.memory_gaps import fit_memory
+from outlast._internal.places.as_written.software.packages import PACKAGES
+from outlast._internal.places.as_written.software.programs import is_fetched, layers, locate
 
 _SUPPLIED: Final = re.compile(
     r"sudo|systemctl|patroni(ctl)?|postgres|postmaster|psql|initdb|(create|drop)(db|user)|repmgrd?|.*-check-db-dir"

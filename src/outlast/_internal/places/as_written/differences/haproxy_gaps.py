@@ -6,11 +6,11 @@ import resource
 from collections.abc import Callable
 from dataclasses import replace
 
-from outlast.plugins._deployment.formats.addresses import DOCKER_DNS, is_address
-from outlast.plugins._deployment.formats.haproxy.editor import set_arguments
-from outlast.plugins._deployment.formats.haproxy.sections import Section
-from outlast.plugins._deployment.hosts import Stack, StackHost
-from outlast.plugins._deployment.model.haproxy import HaproxyConfig
+from outlast._internal.deployment.formats.addresses import DOCKER_DNS, is_address
+from outlast._internal.deployment.formats.haproxy.editor import set_arguments
+from outlast._internal.deployment.formats.haproxy.sections import Section
+from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.deployment.model.haproxy import HaproxyConfig
 
 
 def note_haproxy_gaps(stack: Stack, haproxy: HaproxyConfig, is_absent: Callable[[str], bool]) -> None:

@@ -8,15 +8,15 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.commands import without_comments
-from outlast.plugins._deployment.formats.conf import is_conf, parse_conf
-from outlast.plugins._deployment.formats.conf_units import as_boolean, as_number
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins._deployment.formats.settings import Edit, FileSetting
-from outlast.plugins._deployment.formats.yaml import read_yaml
-from outlast.plugins._deployment.hosts import HostFile, Stack
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.commands import without_comments
+from outlast._internal.deployment.formats.conf import is_conf, parse_conf
+from outlast._internal.deployment.formats.conf_units import as_boolean, as_number
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.formats.settings import Edit, FileSetting
+from outlast._internal.deployment.formats.yaml import read_yaml
+from outlast._internal.deployment.hosts import HostFile, Stack
 
 _BUFFERS: Final = ("shared_buffers", "wal_buffers")
 _NAMES: Final = (*_BUFFERS, "huge_pages")

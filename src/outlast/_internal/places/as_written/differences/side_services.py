@@ -6,12 +6,12 @@ import posixpath
 import re
 from typing import Final
 
-from outlast.plugins._deployment.commands import code_of
-from outlast.plugins._deployment.formats.units import UNIT_DIRECTORIES, enabled_units
-from outlast.plugins._deployment.hosts import HostFile, Stack, StackHost
-from outlast.plugins._deployment.services import services_at_boot, with_units
-from outlast.plugins._stack.programs import locate
-from outlast.plugins._stack.used_files import files_named
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.formats.units import UNIT_DIRECTORIES, enabled_units
+from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
+from outlast._internal.deployment.services import services_at_boot, with_units
+from outlast._internal.deployment.stack.used_files import files_named
+from outlast._internal.places.as_written.software.programs import locate
 
 _SIDE_NAME: Final = re.compile(
     r"(chronyd?|chrony-wait|ntp(d|sec|date)?|openntpd|systemd-\w+|r?syslog(-ng)?|crond?|atd|auditd|dbus|irqbalance|tuned"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.plugins._deployment.formats.units import (
+from outlast._internal.deployment.formats.units import (
     CONDITIONS,
     STOPPED,
     enabled_units,
@@ -13,9 +13,9 @@ from outlast.plugins._deployment.formats.units import (
     listed_units,
     real_name,
 )
-from outlast.plugins._deployment.hosts import Stack, StackHost
-from outlast.plugins._deployment.model.patroni import local_config
-from outlast.plugins._deployment.services import (
+from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.deployment.model.patroni import local_config
+from outlast._internal.deployment.services import (
     DEFAULT_UNITS,
     STORES,
     HostService,
@@ -23,7 +23,7 @@ from outlast.plugins._deployment.services import (
     services_at_boot,
     skip_reason,
 )
-from outlast.plugins._stack.used_files import text_read_by
+from outlast._internal.deployment.stack.used_files import text_read_by
 
 _HONOURED: Final = re.compile(
     r"Exec(Start(Pre|Post)?|Stop(Post)?|Reload)|Type|User|Environment(File)?|WorkingDirectory|PIDFile|RemainAfterExit"

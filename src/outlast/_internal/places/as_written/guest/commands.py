@@ -15,11 +15,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final, NoReturn
 
-from outlast.plugins._deployment.formats.units import STOPPED, listed_units
-from outlast.plugins._stack.guest import processes
-from outlast.plugins._stack.guest.journal import UNSUPPORTED, log
-from outlast.plugins._stack.guest.manager import ServiceManager
-from outlast.plugins._stack.guest.processes import Launch
+from outlast._internal.deployment.formats.units import STOPPED, listed_units
+from outlast._internal.places.as_written.guest import processes
+from outlast._internal.places.as_written.guest.journal import UNSUPPORTED, log
+from outlast._internal.places.as_written.guest.manager import ServiceManager
+from outlast._internal.places.as_written.guest.processes import Launch
 
 NAMES: Final = (
     "sudo",
@@ -42,8 +42,8 @@ _OWN_VARIABLES: Final = ("HOME", "USER", "LOGNAME", "SHELL")
 def power_cycle(*, reboots: bool) -> NoReturn:
     """Power off or reset the host at once. Its network links go down first, so no peer sees a connection close."""
     # These two modules are imported here, because most boots never need them.
-    from outlast.net.rtnetlink import RtNetlink
-    from outlast.plugins._stack.guest.firmware import RESET_STATUS
+    from outlast._internal.lab.net.rtnetlink import RtNetlink
+    from outlast._internal.places.as_written.guest.firmware import RESET_STATUS
 
     with contextlib.suppress(OSError), RtNetlink() as network:
         for index, _name in socket.if_nameindex()[1:]:

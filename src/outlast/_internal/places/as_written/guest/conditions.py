@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from outlast.plugins._deployment.formats.units import CONDITIONS, Unit
+from outlast._internal.deployment.formats.units import CONDITIONS, Unit
 
 
 def unmet_condition(unit: Unit, kind: str) -> str:

@@ -10,7 +10,7 @@ import socket
 import struct
 from typing import Final
 
-from outlast.plugins._deployment.formats.addresses import DOCKER_DNS
+from outlast._internal.deployment.formats.addresses import DOCKER_DNS
 
 _HEADER_BYTES: Final = 12
 _FOUND, _NO_SUCH_NAME = 0x8580, 0x8583

@@ -16,9 +16,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, NoReturn
 
-from outlast.hosts.agent import syscalls
-from outlast.hosts.agent.serve import run_to_exit
-from outlast.plugins._stack.guest.seal import SealPlan, seal
+from outlast._internal.lab.hosts.agent import syscalls
+from outlast._internal.lab.hosts.agent.serve import run_to_exit
+from outlast._internal.places.as_written.guest.seal import SealPlan, seal
 
 PLAN: Final = "seal.json"
 ROOT: Final = "root"

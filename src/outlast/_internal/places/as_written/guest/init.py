@@ -19,11 +19,11 @@ import time
 from pathlib import Path
 from typing import Final, TypedDict
 
-from outlast.hosts.agent import syscalls
-from outlast.plugins._deployment.formats.units import BY_HAND, listed_units
-from outlast.plugins._stack.guest import commands, journal, processes
-from outlast.plugins._stack.guest.client import CONTROL
-from outlast.plugins._stack.guest.manager import ServiceManager
+from outlast._internal.deployment.formats.units import BY_HAND, listed_units
+from outlast._internal.lab.hosts.agent import syscalls
+from outlast._internal.places.as_written.guest import commands, journal, processes
+from outlast._internal.places.as_written.guest.client import CONTROL
+from outlast._internal.places.as_written.guest.manager import ServiceManager
 
 SETTINGS: Final = "/etc/outlast/init.json"
 INSTALLED: Final = "/etc/outlast/installed"

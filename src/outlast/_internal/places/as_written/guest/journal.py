@@ -16,7 +16,7 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from outlast.plugins._deployment.formats.units import Unit
+from outlast._internal.deployment.formats.units import Unit
 
 FOLLOW_S: Final = 0.25
 FAILED: Final = "failed-units"

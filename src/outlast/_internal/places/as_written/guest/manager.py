@@ -17,7 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from outlast.plugins._deployment.formats.units import (
+from outlast._internal.deployment.formats.units import (
     UNIT_DIRECTORIES,
     Unit,
     command,
@@ -25,9 +25,9 @@ from outlast.plugins._deployment.formats.units import (
     load_unit,
     real_name,
 )
-from outlast.plugins._stack.guest import processes
-from outlast.plugins._stack.guest.conditions import unmet_condition
-from outlast.plugins._stack.guest.journal import FAILED, datagrams, log, output_of, unit_log
+from outlast._internal.places.as_written.guest import processes
+from outlast._internal.places.as_written.guest.conditions import unmet_condition
+from outlast._internal.places.as_written.guest.journal import FAILED, datagrams, log, output_of, unit_log
 
 TIMEOUT_S: Final = 90.0
 POLL_S: Final = 0.05

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from outlast.hosts.agent import syscalls
+from outlast._internal.lab.hosts.agent import syscalls
 
 SSH_USER: Final = "outlast-ssh"
 """The user that sshd runs as.

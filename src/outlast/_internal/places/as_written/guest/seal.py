@@ -17,7 +17,7 @@ import struct
 from pathlib import Path
 from typing import Final, NotRequired, TypedDict
 
-from outlast.hosts.agent.syscalls import (
+from outlast._internal.lab.hosts.agent.syscalls import (
     MS_BIND,
     MS_NODEV,
     MS_NOEXEC,

@@ -7,10 +7,10 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.hosts import Stack, StackHost
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.services import services_of
-from outlast.plugins._stack.facts import host_facts, statements
+from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.services import services_of
+from outlast._internal.deployment.stack.facts import host_facts, statements
 
 _DEFAULT_REPOSITORY: Final = "/var/lib/pgbackrest"
 _PUSH: Final = re.compile(r"""((?:/[\w./-]*/)?pgbackrest)\s([^;&|"'\n]*\barchive-push\b[^;&|"'\n]*)""")

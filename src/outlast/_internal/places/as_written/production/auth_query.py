@@ -6,15 +6,15 @@ import re
 from collections.abc import Collection, Iterator
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import ConfigError
-from outlast.history._lab_differences import LabDifference
-from outlast.plugins._deployment.formats.pgbouncer import secret_form
-from outlast.plugins._deployment.hosts import FIRST_BOOT, Stack
-from outlast.plugins._deployment.model.pgbouncer import PgbouncerConfig, pgbouncer_of
-from outlast.plugins._deployment.services import HostService, running
-from outlast.plugins._deployment.settings import auth_function_name
-from outlast.plugins._stack.entry import application, password_files, pooler_passwords
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.deployment.formats.pgbouncer import secret_form
+from outlast._internal.deployment.hosts import FIRST_BOOT, Stack
+from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig, pgbouncer_of
+from outlast._internal.deployment.services import HostService, running
+from outlast._internal.deployment.settings import auth_function_name
+from outlast._internal.places.as_written.production.entry import application, password_files, pooler_passwords
 
 _FROM_CATALOG: Final = re.compile(r"(?i)\bfrom\s+(pg_catalog\.)?pg_(shadow|authid)\b")
 

@@ -9,15 +9,20 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.drill import ENTRY_HOST
-from outlast.plugins._deployment.hosts import Stack, StackHost
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.keepalived import keepalived_of
-from outlast.plugins._deployment.services import STORES, running
-from outlast.plugins._stack.entry import LOCAL, Listener, listeners_of, virtual_addresses
-from outlast.plugins._stack.facts import host_facts
-from outlast.plugins._stack.section import facts_of
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.drill import ENTRY_HOST
+from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.keepalived import keepalived_of
+from outlast._internal.deployment.services import STORES, running
+from outlast._internal.deployment.stack.facts import host_facts
+from outlast._internal.places.as_written.production.entry import (
+    LOCAL,
+    Listener,
+    listeners_of,
+    virtual_addresses,
+)
+from outlast._internal.places.as_written.section import facts_of
 
 PROXIES: Final = ("haproxy", "pgbouncer", "pgpool")
 _ADDRESS_MOVERS: Final = ("keepalived", "vip-manager")

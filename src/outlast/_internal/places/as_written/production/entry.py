@@ -6,18 +6,18 @@ import re
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from outlast.plugins._deployment.formats.hba import PASSWORD_METHODS, REPLICATION, embedded_rules
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.haproxy import HaproxyBackend
-from outlast.plugins._deployment.model.keepalived import keepalived_of
-from outlast.plugins._deployment.model.pgbouncer import pgbouncer_in_lab, pgbouncer_of
-from outlast.plugins._deployment.model.pgpool import PgpoolInstance
-from outlast.plugins._deployment.services import HostService, running
-from outlast.plugins._stack.facts import host_facts, logins, statements
-from outlast.plugins._stack.observed import application_roles
-from outlast.plugins._stack.passwords import pgpool_logins
-from outlast.plugins._stack.section import ReadPortFacts
+from outlast._internal.deployment.formats.hba import PASSWORD_METHODS, REPLICATION, embedded_rules
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.haproxy import HaproxyBackend
+from outlast._internal.deployment.model.keepalived import keepalived_of
+from outlast._internal.deployment.model.pgbouncer import pgbouncer_in_lab, pgbouncer_of
+from outlast._internal.deployment.model.pgpool import PgpoolInstance
+from outlast._internal.deployment.services import HostService, running
+from outlast._internal.deployment.stack.facts import host_facts, logins, statements
+from outlast._internal.deployment.stack.passwords import pgpool_logins
+from outlast._internal.places.as_written.production.observed import application_roles
+from outlast._internal.places.as_written.section import ReadPortFacts
 
 _ANYWHERE: Final = ("", "*", "0.0.0.0", "::", "[::]")
 LOCAL: Final = ("", "localhost", "127.0.0.1", "::1")

@@ -6,7 +6,7 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.plugins._stack.section import StackFacts
+from outlast._internal.places.as_written.section import StackFacts
 
 _PROXIES: Final = {"haproxy": "HAProxy", "pgpool": "Pgpool-II", "pgbouncer": "PgBouncer"}
 

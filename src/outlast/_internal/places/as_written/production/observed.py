@@ -6,11 +6,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from outlast.history.wording import joined
-from outlast.plugins._deployment.facts.model import FACTS_FILE, RoleSetting, ServerFact
-from outlast.plugins._deployment.hosts import HostFile, Stack
-from outlast.plugins._stack.review.observed import observed_problems
-from outlast.systems.assessment import Remedy
+from outlast._internal.base.wording import joined
+from outlast._internal.deployment.facts.model import FACTS_FILE, RoleSetting, ServerFact
+from outlast._internal.deployment.hosts import HostFile, Stack
+from outlast._internal.lab.interfaces.assessment import Remedy
+from outlast._internal.review.files.observed import observed_problems
 
 if TYPE_CHECKING:
     pass

@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.formats.conf_units import as_boolean
-from outlast.plugins._deployment.formats.haproxy.words import time_of
-from outlast.plugins._deployment.formats.settings import FileSettings
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.haproxy import CheckTiming
-from outlast.plugins._deployment.model.patroni import PatroniDeployment
-from outlast.plugins._deployment.model.patroni_local import REJOIN_SWITCHES
-from outlast.plugins._deployment.model.servers import parameter_values
-from outlast.plugins._stack.entry import virtual_addresses
-from outlast.plugins._stack.facts import sync_of
+from outlast._internal.deployment.formats.conf_units import as_boolean
+from outlast._internal.deployment.formats.haproxy.words import time_of
+from outlast._internal.deployment.formats.settings import FileSettings
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.haproxy import CheckTiming
+from outlast._internal.deployment.model.patroni import PatroniDeployment
+from outlast._internal.deployment.model.patroni_local import REJOIN_SWITCHES
+from outlast._internal.deployment.model.servers import parameter_values
+from outlast._internal.deployment.stack.facts import sync_of
+from outlast._internal.places.as_written.production.entry import virtual_addresses
 
 _Settings = Iterator[tuple[str, object]]
 _PARAMETERS: Final = ("fsync", "synchronous_commit", "max_slot_wal_keep_size", "wal_log_hints")

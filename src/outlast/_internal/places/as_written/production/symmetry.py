@@ -11,8 +11,8 @@ from collections.abc import Iterator, Mapping
 from ipaddress import IPv4Network
 from typing import Final
 
-from outlast.plugins._deployment.hosts import Stack, StackHost
-from outlast.plugins._stack.section import StackFacts
+from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.places.as_written.section import StackFacts
 
 _SUBNET: Final = re.compile(r"(\d+(?:\.\d+){3})(?:/|[ \t]+(?=255\.))([\d.]+)")
 

@@ -6,11 +6,11 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.document import Document, read_document
-from outlast.config.loader import FORMATS, PRESETS, clusters_in
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.importers._other_files import format_of
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.document import Document, read_document
+from outlast._internal.base.config.loader import FORMATS, PRESETS, clusters_in
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.translate.other_files import format_of
 
 if TYPE_CHECKING:
     pass

@@ -8,18 +8,18 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._stack.reader import stack_of
-from outlast.plugins._stack.section import facts_of
-from outlast.plugins.postgres._deployed.cluster import DeployedCluster
-from outlast.plugins.postgres.remedies import with_settings
-from outlast.plugins.postgres.system import PostgresSystem
-from outlast.systems.assessment import ObservedSymptom, Remedy
-from outlast.systems.base import Cluster
-from outlast.systems.registry import system
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.lab.interfaces.assessment import ObservedSymptom, Remedy
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.section import facts_of
+from outlast._internal.postgres.deployed.cluster import DeployedCluster
+from outlast._internal.postgres.remedies import with_settings
+from outlast._internal.postgres.system import PostgresSystem
 
 _known: dict[str, list[ClusterSpec]] = {}
 

@@ -16,9 +16,9 @@ from typing import Any, Final
 
 from pydantic import ConfigDict, TypeAdapter, with_config
 
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.facts.model import FACTS_FILE
-from outlast.plugins._deployment.hosts import Stack
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.facts.model import FACTS_FILE
+from outlast._internal.deployment.hosts import Stack
 
 _KEPT_MAX: Final = 32
 

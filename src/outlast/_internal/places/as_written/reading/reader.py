@@ -8,35 +8,41 @@ from ipaddress import IPv4Address
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.document import Document
-from outlast.config.validate import validate
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.hosts import COLLECTED_PRESET, FIRST_BOOT, Stack
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.keepalived import keepalived_of
-from outlast.plugins._deployment.model.patroni import local_config
-from outlast.plugins._deployment.services import running, supply_units
-from outlast.plugins._stack import facts, observed
-from outlast.plugins._stack.archive import note_shared_directories
-from outlast.plugins._stack.arguments import listed_files
-from outlast.plugins._stack.auth_query import require_auth_function
-from outlast.plugins._stack.clusters import find_clusters
-from outlast.plugins._stack.entry import application, entry_of, read_ports_of, virtual_addresses
-from outlast.plugins._stack.etcd_members import start_as_new
-from outlast.plugins._stack.first_boot import supply_first_boots
-from outlast.plugins._stack.gaps import note_gaps
-from outlast.plugins._stack.known_stacks import KnownStack, recall, remember
-from outlast.plugins._stack.loose.saving import read_saved_differences
-from outlast.plugins._stack.next_steps import naming_next_steps
-from outlast.plugins._stack.patches import patched
-from outlast.plugins._stack.patroni_files import hold_back
-from outlast.plugins._stack.review.observed import unobserved
-from outlast.plugins._stack.rule_settings import rule_settings
-from outlast.plugins._stack.section import ROUTE, SYSTEM, StackFacts, facts_of
-from outlast.plugins._stack.side_services import leave_out_side_services
-from outlast.plugins._stack.unit_differences import note_units
-from outlast.plugins._stack.used_files import mark_unread_files
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.document import Document
+from outlast._internal.base.config.validate import validate
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.hosts import COLLECTED_PRESET, FIRST_BOOT, Stack
+from outlast._internal.deployment.loose.saving import read_saved_differences
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.keepalived import keepalived_of
+from outlast._internal.deployment.model.patroni import local_config
+from outlast._internal.deployment.services import running, supply_units
+from outlast._internal.deployment.stack import facts
+from outlast._internal.deployment.stack.clusters import find_clusters
+from outlast._internal.deployment.stack.first_boot import supply_first_boots
+from outlast._internal.deployment.stack.patches import patched
+from outlast._internal.deployment.stack.used_files import mark_unread_files
+from outlast._internal.places.as_written.differences.etcd_members import start_as_new
+from outlast._internal.places.as_written.differences.gaps import note_gaps
+from outlast._internal.places.as_written.differences.side_services import leave_out_side_services
+from outlast._internal.places.as_written.differences.unit_differences import note_units
+from outlast._internal.places.as_written.production import observed
+from outlast._internal.places.as_written.production.archive import note_shared_directories
+from outlast._internal.places.as_written.production.auth_query import require_auth_function
+from outlast._internal.places.as_written.production.entry import (
+    application,
+    entry_of,
+    read_ports_of,
+    virtual_addresses,
+)
+from outlast._internal.places.as_written.production.rule_settings import rule_settings
+from outlast._internal.places.as_written.reading.arguments import listed_files
+from outlast._internal.places.as_written.reading.known_stacks import KnownStack, recall, remember
+from outlast._internal.places.as_written.sandbox.patroni_files import hold_back
+from outlast._internal.places.as_written.section import ROUTE, SYSTEM, StackFacts, facts_of
+from outlast._internal.review.files.observed import unobserved
+from outlast._internal.review.next_steps import naming_next_steps
 
 _OWN_SUBNET: Final = "169.254.77.0/24"
 """The subnet of the lab's bridge. It is link-local, so that it does not collide with the user's addresses."""

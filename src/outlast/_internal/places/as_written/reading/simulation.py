@@ -7,15 +7,15 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import OutlastError
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.services import running
-from outlast.plugins._stack.patches import patched
-from outlast.plugins._stack.reader import stack_of
-from outlast.plugins._stack.section import facts_of
-from outlast.plugins.postgres.importers._assessed_cluster import translated_cluster
-from outlast.plugins.postgres.importers.evidence import ImportOptions
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.services import running
+from outlast._internal.deployment.stack.patches import patched
+from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.section import facts_of
+from outlast._internal.translate.assessed_cluster import translated_cluster
+from outlast._internal.translate.evidence import ImportOptions
 
 _known: dict[str, ClusterSpec | None] = {}
 

@@ -10,24 +10,24 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from outlast._secrets import redacted_command
-from outlast.config.cluster import ClusterSpec
-from outlast.config.serialise import to_document
-from outlast.errors import ConfigError, UnavailableError
-from outlast.history._review import REVIEW_KEY
-from outlast.history.assessment import ConfigChange
-from outlast.plugins._deployment.formats.errors import NotEditableError
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._stack.observed import correction_steps
-from outlast.plugins._stack.patches import patched, relative_name
-from outlast.plugins._stack.reader import describe, known_stack, stack_of
-from outlast.plugins._stack.section import SETTABLE, facts_of
-from outlast.plugins._stack.setting_edits import setting_changes
-from outlast.plugins._stack.steps import steps_on_hosts
-from outlast.plugins._stack.steps.patroni import changed_keys, edit_config_options
-from outlast.plugins._stack.unit_fixes import RESTART_SECTIONS, drop_in_changes
-from outlast.plugins._stack.versions.upgrade import UPGRADE_KEY, upgraded_listing
-from outlast.plugins.postgres.editing.diff import unified_diff
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.serialise import to_document
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.secrets import redacted_command
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.stack.patches import patched, relative_name
+from outlast._internal.places.as_written.production.observed import correction_steps
+from outlast._internal.places.as_written.reading.reader import describe, known_stack, stack_of
+from outlast._internal.places.as_written.remedies.setting_edits import setting_changes
+from outlast._internal.places.as_written.remedies.unit_fixes import RESTART_SECTIONS, drop_in_changes
+from outlast._internal.places.as_written.section import SETTABLE, facts_of
+from outlast._internal.places.as_written.software.upgrade import UPGRADE_KEY, upgraded_listing
+from outlast._internal.places.as_written.steps import steps_on_hosts
+from outlast._internal.places.as_written.steps.patroni import changed_keys, edit_config_options
+from outlast._internal.postgres.editing.diff import unified_diff
+from outlast._internal.results.history.assessment import ConfigChange
+from outlast._internal.results.history.review import REVIEW_KEY
 
 
 def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
@@ -123,7 +123,7 @@ def _dynamic_steps(spec: ClusterSpec, corrected: ClusterSpec) -> list[str]:
 def _corrections(spec: ClusterSpec, rules: Sequence[str]) -> list[ConfigChange]:
     """Return the available corrections for the review's errors, and for the findings of the given `rules`."""
     # Imported here, because drills do not need the review module.
-    from outlast.plugins._stack.review import corrected_files, review_files
+    from outlast._internal.review.files import corrected_files, review_files
 
     files, changes = facts_of(spec)["files"], []
     ignore, cluster = facts_of(spec).get("ignore", ()), facts_of(spec).get("cluster")

@@ -8,21 +8,21 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.drill import DrillSpec
-from outlast.history.assessment import FindingKind
-from outlast.plugins._deployment.formats.units import BY_HAND, listed_units
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.services import STORES, running, services_of
-from outlast.plugins._stack.client_path import PathService, services_on_path
-from outlast.plugins._stack.unit_fixes import (
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.drill import DrillSpec
+from outlast._internal.deployment.formats.units import BY_HAND, listed_units
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.services import STORES, running, services_of
+from outlast._internal.lab.interfaces.assessment import ObservedSymptom, Remedy
+from outlast._internal.places.as_written.production.client_path import PathService, services_on_path
+from outlast._internal.places.as_written.remedies.unit_fixes import (
     COMPOSE_SERVICE,
     RESTART_POLICY,
     is_container,
     restart_remedy,
     slow_to_restart,
 )
-from outlast.systems.assessment import ObservedSymptom, Remedy
+from outlast._internal.results.history.assessment import FindingKind
 
 _HOST_LOSSES: Final = ("host_power_off", "host_frozen", "net_partition")
 _UNAVAILABLE: Final = (FindingKind.SLOW_RECOVERY, FindingKind.NO_FAILOVER, FindingKind.NO_REJOIN)

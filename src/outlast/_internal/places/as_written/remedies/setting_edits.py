@@ -6,18 +6,18 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.snapshot import ACTIVE_SNAPSHOT
-from outlast.errors import ConfigError
-from outlast.history.assessment import ConfigChange
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._stack.effective import deployed_cluster
-from outlast.plugins._stack.patches import patched, relative_name
-from outlast.plugins._stack.reader import read_stack, stack_of
-from outlast.plugins._stack.section import facts_of
-from outlast.plugins.postgres._deployed.cluster import DeployedCluster
-from outlast.plugins.postgres.editing.changes import UserFiles
-from outlast.plugins.postgres.editing.diff import unified_diff
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.snapshot import ACTIVE_SNAPSHOT
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.stack.patches import patched, relative_name
+from outlast._internal.places.as_written.reading.effective import deployed_cluster
+from outlast._internal.places.as_written.reading.reader import read_stack, stack_of
+from outlast._internal.places.as_written.section import facts_of
+from outlast._internal.postgres.deployed.cluster import DeployedCluster
+from outlast._internal.postgres.editing.changes import UserFiles
+from outlast._internal.postgres.editing.diff import unified_diff
+from outlast._internal.results.history.assessment import ConfigChange
 
 
 def setting_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:

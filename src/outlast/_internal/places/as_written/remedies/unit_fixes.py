@@ -10,14 +10,14 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path, PurePosixPath
 from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.history.assessment import ConfigChange
-from outlast.plugins._deployment.formats.units import UNIT_DIRECTORIES
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.services import PROGRAMS, HostService, running
-from outlast.plugins._stack.patches import relative_name
-from outlast.plugins.postgres.editing.diff import new_file_diff
-from outlast.systems.assessment import Remedy
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.deployment.formats.units import UNIT_DIRECTORIES
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.services import PROGRAMS, HostService, running
+from outlast._internal.deployment.stack.patches import relative_name
+from outlast._internal.lab.interfaces.assessment import Remedy
+from outlast._internal.postgres.editing.diff import new_file_diff
+from outlast._internal.results.history.assessment import ConfigChange
 
 RESTART_SECTIONS: Final = ("unit", "services")
 """The prefixes of a restart fix's setting keys, as in ``unit.pgbouncer.Restart`` or ``services.proxy.restart``."""

@@ -7,11 +7,11 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from outlast._secrets import redacted_log
-from outlast.clusters.early_exit import excerpt
-from outlast.history._lab_differences import FAILING_ARCHIVER, LabDifference
-from outlast.plugins._deployment.facts.archiver import STALLED_FILE
-from outlast.run.node_logs import end_of
+from outlast._internal.base.lab_differences import FAILING_ARCHIVER, LabDifference
+from outlast._internal.base.secrets import redacted_log
+from outlast._internal.deployment.facts.archiver import STALLED_FILE
+from outlast._internal.drill.run.node_logs import end_of
+from outlast._internal.lab.clusters.early_exit import excerpt
 
 WORKING: Final = "working"
 FAILING: Final = "failing"

@@ -7,15 +7,15 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final, cast
 
-from outlast.errors import ClusterError
-from outlast.plugins._deployment.services import running
-from outlast.plugins._stack import hosts
-from outlast.plugins._stack.cluster import StackCluster
-from outlast.plugins._stack.entry import virtual_addresses
-from outlast.plugins._stack.reader import stack_of
-from outlast.plugins._stack.symmetry import are_nodes_alike
-from outlast.plugins.postgres.servers.baseline import Baseline, take_baseline
-from outlast.systems.base import Cluster
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.deployment.services import running
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.places.as_written.production.entry import virtual_addresses
+from outlast._internal.places.as_written.production.symmetry import are_nodes_alike
+from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.running.cluster import StackCluster
+from outlast._internal.places.as_written.sandbox import hosts
+from outlast._internal.postgres.servers.baseline import Baseline, take_baseline
 
 _AWAITED: Final = ("Sync Standby", "Quorum Standby")
 

@@ -15,39 +15,40 @@ from typing import Any, Final
 import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.clusters.lookup import write_spec
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.config.drill import DrillSpec
-from outlast.errors import ClusterError, StalledError
-from outlast.faults.base import Fault
-from outlast.history._lab_differences import FAILING_ARCHIVER, LAB_GAP, LabDifference
-from outlast.history._rule_settings import RULE_SETTINGS
-from outlast.history._server_names import note_servers
-from outlast.history.cluster_logs import LOG_RULES
-from outlast.history.documents import JSON
-from outlast.hosts.base import Completed, Lab
-from outlast.plugins._stack import archiver, faults, hosts, rejoin, returning_services
-from outlast.plugins._stack.control import HostControl
-from outlast.plugins._stack.guest.journal import FAILED, UNSUPPORTED
-from outlast.plugins._stack.read_ports import probed_ports
-from outlast.plugins._stack.section import ROUTE
-from outlast.plugins.postgres._features.read_ports import ReadPort
-from outlast.plugins.postgres._features.servers import FeaturedServers
-from outlast.plugins.postgres.servers import views
-from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers._commits import ROLE_COMMIT
-from outlast.plugins.postgres.servers._start_time import SERVER_START
-from outlast.plugins.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_TIMEOUT_MS, multi_host_dsn
-from outlast.plugins.postgres.servers.foreign_cluster import as_view, describe
-from outlast.plugins.postgres.servers.inspection import brief_survey
-from outlast.plugins.postgres.servers.process_watch import waits
-from outlast.plugins.postgres.servers.remote_probe import ServerSighting, one_line
-from outlast.run.node_logs import end_of
-from outlast.systems import credentials
-from outlast.systems.base import ClusterView, NodeView, OutageModel, Role, RouteView
-from outlast.systems.wait import accepted, wait_for, wait_until_ready
-from outlast.timeout_scaling import scaled
-from outlast.workloads.config import CLIENT_HOST, WorkerConfig
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.config.drill import DrillSpec
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError, StalledError
+from outlast._internal.base.lab_differences import FAILING_ARCHIVER, LAB_GAP, LabDifference
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.faults.base import Fault
+from outlast._internal.drill.run.node_logs import end_of
+from outlast._internal.drill.workloads.config import CLIENT_HOST, WorkerConfig
+from outlast._internal.lab.clusters.lookup import write_spec
+from outlast._internal.lab.hosts.base import Completed, Lab
+from outlast._internal.lab.interfaces import credentials
+from outlast._internal.lab.interfaces.base import ClusterView, NodeView, OutageModel, Role, RouteView
+from outlast._internal.lab.interfaces.wait import accepted, wait_for, wait_until_ready
+from outlast._internal.places.as_written.guest.journal import FAILED, UNSUPPORTED
+from outlast._internal.places.as_written.running import archiver, faults, rejoin, returning_services
+from outlast._internal.places.as_written.running.control import HostControl
+from outlast._internal.places.as_written.running.read_ports import probed_ports
+from outlast._internal.places.as_written.sandbox import hosts
+from outlast._internal.places.as_written.section import ROUTE
+from outlast._internal.postgres.features.read_ports import ReadPort
+from outlast._internal.postgres.features.servers import FeaturedServers
+from outlast._internal.postgres.servers import views
+from outlast._internal.postgres.servers.any_encoding import open_connection
+from outlast._internal.postgres.servers.commits import ROLE_COMMIT
+from outlast._internal.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_TIMEOUT_MS, multi_host_dsn
+from outlast._internal.postgres.servers.foreign_cluster import as_view, describe
+from outlast._internal.postgres.servers.inspection import brief_survey
+from outlast._internal.postgres.servers.process_watch import waits
+from outlast._internal.postgres.servers.remote_probe import ServerSighting, one_line
+from outlast._internal.postgres.servers.start_time import SERVER_START
+from outlast._internal.results.history.cluster_logs import LOG_RULES
+from outlast._internal.results.history.rule_settings import RULE_SETTINGS
+from outlast._internal.results.history.server_names import note_servers
 
 PROBE_S: Final = 2.0
 COMMAND_S: Final = 90.0

@@ -8,19 +8,19 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import ClusterError, HostError, StalledError
-from outlast.hosts.base import Lab, Program
-from outlast.plugins._deployment.services import STORES
-from outlast.plugins._stack import hosts
-from outlast.plugins._stack.client_path import entry_addresses
-from outlast.plugins._stack.facts import MANAGERS
-from outlast.plugins._stack.guest import store
-from outlast.plugins._stack.guest.commands import ENABLED_UNITS, FAILED_UNITS
-from outlast.plugins._stack.guest.firmware import STAY_OFF
-from outlast.plugins._stack.section import facts_of
-from outlast.plugins._stack.shares import HostShares
-from outlast.systems._sealed_hosts import SHUTDOWN_S
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import ClusterError, HostError, StalledError
+from outlast._internal.deployment.services import STORES
+from outlast._internal.deployment.stack.facts import MANAGERS
+from outlast._internal.lab.hosts.base import Lab, Program
+from outlast._internal.lab.interfaces.sealed_hosts import SHUTDOWN_S
+from outlast._internal.places.as_written.guest import store
+from outlast._internal.places.as_written.guest.commands import ENABLED_UNITS, FAILED_UNITS
+from outlast._internal.places.as_written.guest.firmware import STAY_OFF
+from outlast._internal.places.as_written.production.client_path import entry_addresses
+from outlast._internal.places.as_written.sandbox import hosts
+from outlast._internal.places.as_written.sandbox.shares import HostShares
+from outlast._internal.places.as_written.section import facts_of
 
 _TO_START: Final = "to-start"
 """A directory that queues the units for the next ``start_node``: it has one empty file named after each unit."""

@@ -13,24 +13,24 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
-from outlast._secrets import redacted_value, secrets_in
-from outlast.errors import ConfigError, StalledError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, number
-from outlast.faults.host.host_state import bring_back
-from outlast.faults.network.net_fault import planned_rules
-from outlast.faults.network.net_partition import Hosts, NetPartition, partition
-from outlast.faults.operator_commands import Operation
-from outlast.faults.process.dcs import DcsSignal
-from outlast.faults.process.process_signal import ProcessSignal
-from outlast.faults.process.stop_all import StopAll
-from outlast.history.documents import JSON
-from outlast.net.base import Rule
-from outlast.plugins._deployment.services import STORES
-from outlast.plugins._stack.section import SYSTEM, facts_of
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, StalledError
+from outlast._internal.base.secrets import redacted_value, secrets_in
+from outlast._internal.deployment.services import STORES
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, Mechanism, Param, number
+from outlast._internal.drill.faults.host.host_state import bring_back
+from outlast._internal.drill.faults.network.net_fault import planned_rules
+from outlast._internal.drill.faults.network.net_partition import Hosts, NetPartition, partition
+from outlast._internal.drill.faults.operator_commands import Operation
+from outlast._internal.drill.faults.process.dcs import DcsSignal
+from outlast._internal.drill.faults.process.process_signal import ProcessSignal
+from outlast._internal.drill.faults.process.stop_all import StopAll
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.net.base import Rule
+from outlast._internal.places.as_written.section import SYSTEM, facts_of
 
 if TYPE_CHECKING:
-    from outlast.plugins._stack.control import HostControl
+    from outlast._internal.places.as_written.running.control import HostControl
 
 _UNSUPPORTED: Final = ("memory_limit", "disk_slow", "disk_read_only", "power_loss", "mistake", "backup")
 _UNSUPPORTED_MECHANISMS: Final = (Mechanism.FILE, Mechanism.CERTIFICATE, Mechanism.UPGRADE)
@@ -84,7 +84,7 @@ class RunCommand(Operation):
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Run the command on one target after another."""
         # Imported here, so that listing the faults stays quick.
-        from outlast.plugins._stack.hosts import run_on
+        from outlast._internal.places.as_written.sandbox.hosts import run_on
 
         params = injection.params
         for target in injection.targets:
@@ -174,7 +174,7 @@ class SharedHostDcsSignal(DcsSignal):
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Send the signal. Before a SIGKILL, turn off the automatic restart of the DCS's unit."""
         # Imported here, so that listing the faults stays quick.
-        from outlast.plugins._stack.hosts import run_on
+        from outlast._internal.places.as_written.sandbox.hosts import run_on
 
         if self.number is signal.SIGKILL:
             for target in injection.targets:

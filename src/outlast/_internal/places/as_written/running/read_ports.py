@@ -8,15 +8,15 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.errors import ClusterError
-from outlast.hosts.base import Program
-from outlast.plugins._stack.section import facts_of
-from outlast.plugins.postgres._features.read_ports import ReadPort
-from outlast.plugins.postgres.builds._clients import lab_build
-from outlast.systems.base import Cluster
-from outlast.systems.credentials import PASSFILE
-from outlast.timeout_scaling import scaled
-from outlast.workloads.config import CLIENT_HOST
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.workloads.config import CLIENT_HOST
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.credentials import PASSFILE
+from outlast._internal.places.as_written.section import facts_of
+from outlast._internal.postgres.builds.clients import lab_build
+from outlast._internal.postgres.features.read_ports import ReadPort
 
 TIMEOUT_S: Final = 10.0
 _IS_STANDBY: Final = "SELECT pg_is_in_recovery()"

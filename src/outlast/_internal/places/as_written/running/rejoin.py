@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.errors import OutlastError
-from outlast.plugins._deployment.formats.units import BY_HAND, listed_units
-from outlast.plugins._stack.guest.init import BOOTED
-from outlast.plugins._stack.hosts import root_of, run_on
-from outlast.plugins._stack.section import facts_of
-from outlast.systems.base import Cluster, Killable
-from outlast.systems.wait import wait_for
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.deployment.formats.units import BY_HAND, listed_units
+from outlast._internal.lab.interfaces.base import Cluster, Killable
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.as_written.guest.init import BOOTED
+from outlast._internal.places.as_written.sandbox.hosts import root_of, run_on
+from outlast._internal.places.as_written.section import facts_of
 
 _BOOT_S: Final = 90.0
 

@@ -6,9 +6,9 @@ import json
 from collections.abc import Collection, Mapping
 from typing import Final, TypedDict
 
-from outlast.plugins._deployment.services import STORES
-from outlast.plugins._stack.control import HostControl
-from outlast.plugins._stack.guest.firmware import BOOTS
+from outlast._internal.deployment.services import STORES
+from outlast._internal.places.as_written.guest.firmware import BOOTS
+from outlast._internal.places.as_written.running.control import HostControl
 
 _NOTE: Final = "expected-services.json"
 

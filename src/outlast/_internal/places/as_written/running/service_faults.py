@@ -8,19 +8,19 @@ import signal
 from collections.abc import Collection, Coroutine, Mapping
 from typing import TYPE_CHECKING, Final, cast
 
-from outlast.errors import ConfigError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param
-from outlast.faults.host.host_power_off import HostPowerOff
-from outlast.faults.host.host_state import bring_back
-from outlast.faults.process.process_signal import check_process, find, process_name
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.plugins._stack.section import SYSTEM
-from outlast.systems._sealed_hosts import SHUTDOWN_S
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, Mechanism, Param
+from outlast._internal.drill.faults.host.host_power_off import HostPowerOff
+from outlast._internal.drill.faults.host.host_state import bring_back
+from outlast._internal.drill.faults.process.process_signal import check_process, find, process_name
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.sealed_hosts import SHUTDOWN_S
+from outlast._internal.places.as_written.section import SYSTEM
+from outlast._internal.results.history.history import Ending
 
 if TYPE_CHECKING:
-    from outlast.plugins._stack.control import HostControl
+    from outlast._internal.places.as_written.running.control import HostControl
 
 DRAIN_S: Final = 3.0
 """How many seconds a stopping pooler may wait for its clients before it is killed.

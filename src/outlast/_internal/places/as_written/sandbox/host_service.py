@@ -1,8 +1,8 @@
 """The hosts in the user's deployment that are neither data nodes nor voting DCS members."""
 
-from outlast.plugins._stack.section import SYSTEM
-from outlast.systems.base import Role
-from outlast.systems.service import SystemService
+from outlast._internal.lab.interfaces.base import Role
+from outlast._internal.lab.interfaces.service import SystemService
+from outlast._internal.places.as_written.section import SYSTEM
 
 
 class OtherHost(SystemService):

@@ -9,23 +9,24 @@ from ipaddress import IPv4Interface, IPv4Network
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ConfigError, HostError
-from outlast.hosts.agent import clocks
-from outlast.hosts.base import Completed, Host, Lab, Program
-from outlast.hosts.certificates import Authority
-from outlast.hosts.netns.lab_files import init_pid
-from outlast.hosts.netns.network_manager import BRIDGE
-from outlast.plugins._deployment.hosts import Stack, StackHost
-from outlast.plugins._stack import programs, roots, shares
-from outlast.plugins._stack.archive import shared_directories
-from outlast.plugins._stack.entry import virtual_addresses
-from outlast.plugins._stack.facts import host_facts, statements
-from outlast.plugins._stack.guest import client as guest_client
-from outlast.plugins._stack.guest import firmware, store
-from outlast.plugins._stack.guest.seal import SealPlan
-from outlast.plugins._stack.versions.postgres_features import socket_links
-from outlast.systems.wait import wait_for
-from outlast.workloads.config import CLIENT_HOST
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.deployment.stack.facts import host_facts, statements
+from outlast._internal.drill.workloads.config import CLIENT_HOST
+from outlast._internal.lab.hosts.agent import clocks
+from outlast._internal.lab.hosts.base import Completed, Host, Lab, Program
+from outlast._internal.lab.hosts.certificates import Authority
+from outlast._internal.lab.hosts.netns.lab_files import init_pid
+from outlast._internal.lab.hosts.netns.network_manager import BRIDGE
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.as_written.guest import client as guest_client
+from outlast._internal.places.as_written.guest import firmware, store
+from outlast._internal.places.as_written.guest.seal import SealPlan
+from outlast._internal.places.as_written.production.archive import shared_directories
+from outlast._internal.places.as_written.production.entry import virtual_addresses
+from outlast._internal.places.as_written.sandbox import roots, shares
+from outlast._internal.places.as_written.software import programs
+from outlast._internal.places.as_written.software.postgres_features import socket_links
 
 DISK_MB: Final = 1024
 """The size of each host's disk, in MiB.

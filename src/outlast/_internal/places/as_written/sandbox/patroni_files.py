@@ -8,13 +8,13 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.plugins._deployment.formats.units import STOPPED
-from outlast.plugins._deployment.hosts import DATA_FILES, LIVE_SETTINGS, Stack, StackHost
-from outlast.plugins._deployment.model.patroni import local_config
-from outlast.plugins._deployment.services import HostService, list_units, running, services_of
-from outlast.plugins._stack.facts import host_facts, included_directories, statements
-from outlast.plugins._stack.programs import locate
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.deployment.formats.units import STOPPED
+from outlast._internal.deployment.hosts import DATA_FILES, LIVE_SETTINGS, Stack, StackHost
+from outlast._internal.deployment.model.patroni import local_config
+from outlast._internal.deployment.services import HostService, list_units, running, services_of
+from outlast._internal.deployment.stack.facts import host_facts, included_directories, statements
+from outlast._internal.places.as_written.software.programs import locate
 
 CONFIG_FILES: Final = "/etc/outlast/config-files"
 """Where the user's ``config_dir`` files are kept during Patroni's bootstrap.

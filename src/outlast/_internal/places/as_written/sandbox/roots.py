@@ -10,15 +10,20 @@ from collections.abc import Mapping
 from pathlib import Path, PurePosixPath
 from typing import Final
 
-from outlast._private_files import write_private
-from outlast.errors import ConfigError
-from outlast.hosts.certificates import Authority
-from outlast.plugins._deployment.hosts import HostFile, Stack, StackHost
-from outlast.plugins._deployment.services import services_of
-from outlast.plugins._stack.facts import host_facts, included_directories, postgres_home, statements
-from outlast.plugins._stack.guest.init import SETTINGS, InitSettings
-from outlast.plugins._stack.guest.processes import SSH_USER
-from outlast.plugins._stack.programs import locate
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.private_files import write_private
+from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
+from outlast._internal.deployment.services import services_of
+from outlast._internal.deployment.stack.facts import (
+    host_facts,
+    included_directories,
+    postgres_home,
+    statements,
+)
+from outlast._internal.lab.hosts.certificates import Authority
+from outlast._internal.places.as_written.guest.init import SETTINGS, InitSettings
+from outlast._internal.places.as_written.guest.processes import SSH_USER
+from outlast._internal.places.as_written.software.programs import locate
 
 _LINKS: Final = {**{name: f"usr/{name}" for name in ("bin", "sbin", "lib", "lib64")}, "var/run": "../run"}
 _DIRECTORIES: Final = (

@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins._deployment.formats.patroni import split_address
-from outlast.plugins._deployment.model.admission import asks_for_password
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.nodes import DatabaseNode
-from outlast.plugins._stack.observed import wal_bytes_per_s
-from outlast.plugins._stack.reader import stack_of
-from outlast.plugins.postgres._failures.circumstances import Circumstances, stated_circumstances
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.deployment.formats.patroni import split_address
+from outlast._internal.deployment.model.admission import asks_for_password
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.nodes import DatabaseNode
+from outlast._internal.places.as_written.production.observed import wal_bytes_per_s
+from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.postgres.failures.circumstances import Circumstances, stated_circumstances
 
 _PARAMETERS: Final = ("max_connections", "archive_mode")
 _WITH_LOOPBACK: Final = frozenset({"*", "0.0.0.0", "127.0.0.1", "localhost"})

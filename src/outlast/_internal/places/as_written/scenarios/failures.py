@@ -6,20 +6,23 @@ from collections.abc import Iterator
 from dataclasses import replace
 from functools import cached_property
 
-from outlast.config.cluster import ClusterSpec
-from outlast.history.assessment import UntestedItem
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._stack.circumstances import circumstances_of
-from outlast.plugins._stack.effective import effective_spec, manager_system
-from outlast.plugins._stack.facts import uses_raft
-from outlast.plugins._stack.reader import stack_of
-from outlast.plugins._stack.section import facts_of
-from outlast.plugins._stack.service_failures import ServiceFailures, postgres_starts_at_boot
-from outlast.plugins.postgres._failures.circumstances import Circumstances
-from outlast.plugins.postgres._failures.selection import STALE_NODE
-from outlast.plugins.postgres.failures import BRIEF_S, START_S, FailureCatalog, step
-from outlast.plugins.postgres.replication_mode import stated_mode
-from outlast.systems.assessment import FailureMode
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.stack.facts import uses_raft
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.places.as_written.reading.effective import effective_spec, manager_system
+from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.scenarios.circumstances import circumstances_of
+from outlast._internal.places.as_written.scenarios.service_failures import (
+    ServiceFailures,
+    postgres_starts_at_boot,
+)
+from outlast._internal.places.as_written.section import facts_of
+from outlast._internal.postgres.failures.circumstances import Circumstances
+from outlast._internal.postgres.failures.selection import STALE_NODE
+from outlast._internal.postgres.failures.standard import BRIEF_S, START_S, FailureCatalog, step
+from outlast._internal.postgres.replication_mode import stated_mode
+from outlast._internal.results.history.assessment import UntestedItem
 
 
 class StackFailures(FailureCatalog):

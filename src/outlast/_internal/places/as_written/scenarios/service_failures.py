@@ -8,25 +8,25 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config.drill import ENTRY_HOST
-from outlast.history.assessment import UntestedItem
-from outlast.plugins._deployment.formats.units import BY_HAND, listed_units
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.services import STORES, HostService, running
-from outlast.plugins._stack.client_path import (
+from outlast._internal.base.config.drill import ENTRY_HOST
+from outlast._internal.deployment.formats.units import BY_HAND, listed_units
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.services import STORES, HostService, running
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.places.as_written.guest.firmware import REBOOT_S
+from outlast._internal.places.as_written.production.client_path import (
     PROXIES,
     PathService,
     entry_addresses,
     first_holders,
     services_on_path,
 )
-from outlast.plugins._stack.entry import virtual_addresses
-from outlast.plugins._stack.guest.firmware import REBOOT_S
-from outlast.plugins._stack.section import facts_of
-from outlast.plugins._stack.service_faults import DRAIN_S
-from outlast.plugins.postgres.failures import START_S, FailureCatalog, step
-from outlast.systems.assessment import FailureMode
+from outlast._internal.places.as_written.production.entry import virtual_addresses
+from outlast._internal.places.as_written.running.service_faults import DRAIN_S
+from outlast._internal.places.as_written.section import facts_of
+from outlast._internal.postgres.failures.standard import START_S, FailureCatalog, step
+from outlast._internal.results.history.assessment import UntestedItem
 
 _AWAY_S: Final = 4
 """How many seconds a service or a host stays down in a drill that need not wait for a database failover.

@@ -1,1 +1,1 @@
-"""Makes a lab run the same program versions as the user's hosts, and reports where it runs other versions."""
+"""Provides the programs that the user's files need, in the versions that the user's hosts run."""

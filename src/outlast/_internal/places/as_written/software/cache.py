@@ -6,9 +6,9 @@ import shutil
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
-from outlast.errors import UnavailableError
-from outlast.files import exclusive_lock
-from outlast.plugins.postgres.builds.fetch import FETCH_TIMEOUT_S
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.files import exclusive_lock
+from outlast._internal.postgres.builds.fetch import FETCH_TIMEOUT_S
 
 
 async def fetch_once(folder: Path, name: str, fetch: Callable[[Path], Awaitable[Path]]) -> bool:

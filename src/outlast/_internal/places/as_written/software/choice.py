@@ -14,30 +14,33 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.history._lab_differences import LabDifference
-from outlast.plugins._deployment.hosts import Stack, StackHost
-from outlast.plugins._deployment.releases import is_older, version_key, version_number
-from outlast.plugins._deployment.services import HostService, running
-from outlast.plugins._stack import programs
-from outlast.plugins._stack.facts import sync_of, uses_raft, version_of
-from outlast.plugins._stack.section import STACK
-from outlast.plugins._stack.versions.newer_settings import ignored_lag_limit, leave_out_newer_settings
-from outlast.plugins._stack.versions.patroni_builds import (
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.deployment.releases import is_older, version_key, version_number
+from outlast._internal.deployment.services import HostService, running
+from outlast._internal.deployment.stack.facts import sync_of, uses_raft, version_of
+from outlast._internal.lab.interfaces.builds import own_program
+from outlast._internal.lab.interfaces.programs import printed_by
+from outlast._internal.places.as_written.section import STACK
+from outlast._internal.places.as_written.software import programs
+from outlast._internal.places.as_written.software.newer_settings import (
+    ignored_lag_limit,
+    leave_out_newer_settings,
+)
+from outlast._internal.places.as_written.software.patroni_builds import (
     PatroniBuild,
     bundled_patroni,
     installed_patroni,
     own_patroni,
 )
-from outlast.plugins._stack.versions.patroni_changes import changed_settings
-from outlast.plugins._stack.versions.patroni_fetch import can_fetch_patroni, fetch_patroni
-from outlast.plugins._stack.versions.postgres_features import substitute_features
-from outlast.plugins.postgres.builds.fetch_consent import may_fetch
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.report.postgresql_version import RAN
-from outlast.systems.builds import own_program
-from outlast.systems.programs import printed_by
+from outlast._internal.places.as_written.software.patroni_changes import changed_settings
+from outlast._internal.places.as_written.software.patroni_fetch import can_fetch_patroni, fetch_patroni
+from outlast._internal.places.as_written.software.postgres_features import substitute_features
+from outlast._internal.postgres.builds.fetch_consent import may_fetch
+from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.results.report.postgresql_version import RAN
 
 _LABELS: Final = {
     "patroni": "Patroni",

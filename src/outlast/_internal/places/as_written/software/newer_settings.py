@@ -10,19 +10,19 @@ from pathlib import Path
 from string import digits
 from typing import Final, NamedTuple
 
-from outlast.config.importers.base import Source
-from outlast.history._lab_differences import LabDifference
-from outlast.plugins._deployment.formats.conf import INCLUDES, lines_with_includes
-from outlast.plugins._deployment.formats.conf_units import as_number
-from outlast.plugins._deployment.formats.haproxy.parser import SECTION_KINDS
-from outlast.plugins._deployment.formats.haproxy.words import UnclosedQuoteError, split_words
-from outlast.plugins._deployment.formats.pgbouncer import (
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.deployment.formats.conf import INCLUDES, lines_with_includes
+from outlast._internal.deployment.formats.conf_units import as_number
+from outlast._internal.deployment.formats.haproxy.parser import SECTION_KINDS
+from outlast._internal.deployment.formats.haproxy.words import UnclosedQuoteError, split_words
+from outlast._internal.deployment.formats.pgbouncer import (
     comment_after_options,
     options_of,
     parse_pgbouncer,
     without_option,
 )
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.deployment.services import HostService
 
 _HARMLESS: Final = {
     "pgbouncer": "max_prepared_statements|track_extra_parameters|auth_dbname|cancel_wait_timeout|scram_iterations"

@@ -11,13 +11,13 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from outlast import extras
-from outlast.errors import UnavailableError
-from outlast.hosts.state import cache_folder
-from outlast.plugins._deployment.local import output_of
-from outlast.plugins._stack.cache import fetch_once
-from outlast.plugins.postgres.builds._sources import download
-from outlast.plugins.postgres.builds.fetch import FETCH_TIMEOUT_S
+from outlast._internal.base import extras
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.deployment.local import output_of
+from outlast._internal.lab.hosts.state import cache_folder
+from outlast._internal.places.as_written.software.cache import fetch_once
+from outlast._internal.postgres.builds.fetch import FETCH_TIMEOUT_S
+from outlast._internal.postgres.builds.sources import download
 
 PACKAGES: Final = {
     "arping": ("iputils-arping",),

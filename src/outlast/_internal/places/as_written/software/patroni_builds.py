@@ -11,9 +11,9 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.plugins._stack.versions.patroni_fetch import patroni_folder
-from outlast.systems.programs import printed_by
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.interfaces.programs import printed_by
+from outlast._internal.places.as_written.software.patroni_fetch import patroni_folder
 
 INSTALLING: Final = "/run/outlast/installing"
 """A marker file that exists on a lab host until the cluster has started for the first time.

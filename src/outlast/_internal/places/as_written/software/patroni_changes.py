@@ -5,22 +5,22 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from outlast.plugins._deployment.commands import code_of
-from outlast.plugins._deployment.formats.patroni import read_local_settings
-from outlast.plugins._deployment.formats.settings import FileSettings
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.patroni_local import PatroniLocalConfig
-from outlast.plugins._deployment.patroni_releases import (
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.formats.patroni import read_local_settings
+from outlast._internal.deployment.formats.settings import FileSettings
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.patroni_local import PatroniLocalConfig
+from outlast._internal.deployment.patroni_releases import (
     DYNAMIC_SETTINGS,
     NODE_SETTINGS,
     NOTIFIES_SINCE,
     PRIMARY_ROLE_SINCE,
     TIMING_RULE_SINCE,
 )
-from outlast.plugins._deployment.releases import is_older
-from outlast.plugins._deployment.services import HostService
-from outlast.systems.assessment import Remedy
+from outlast._internal.deployment.releases import is_older
+from outlast._internal.deployment.services import HostService
+from outlast._internal.lab.interfaces.assessment import Remedy
 
 
 def changed_settings(stack: Stack, patroni: HostService, version: str, other: str) -> Iterator[str]:

@@ -11,12 +11,12 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ConfigError, UnavailableError
-from outlast.hosts.state import cache_folder
-from outlast.plugins._deployment.local import output_of
-from outlast.plugins._deployment.releases import is_older
-from outlast.plugins._stack.cache import fetch_once
-from outlast.plugins.postgres.builds.fetch import FETCH_TIMEOUT_S
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.deployment.local import output_of
+from outlast._internal.deployment.releases import is_older
+from outlast._internal.lab.hosts.state import cache_folder
+from outlast._internal.places.as_written.software.cache import fetch_once
+from outlast._internal.postgres.builds.fetch import FETCH_TIMEOUT_S
 
 OLDEST_PATRONI: Final = "2.1"
 _RELEASE: Final = re.compile(r"[1-9][0-9]?(\.(0|[1-9][0-9]?)){2}")

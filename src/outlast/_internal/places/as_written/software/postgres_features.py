@@ -9,14 +9,14 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.history._lab_differences import LabDifference
-from outlast.plugins._deployment.hosts import HostFile, Stack, StackHost
-from outlast.plugins._deployment.services import running
-from outlast.plugins._stack.facts import host_facts, statements
-from outlast.plugins.postgres.builds.fetch import fetch, fetched
-from outlast.plugins.postgres.builds.fetch_consent import may_fetch
-from outlast.plugins.postgres.builds.install import BUILD, PostgresInstall
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
+from outlast._internal.deployment.services import running
+from outlast._internal.deployment.stack.facts import host_facts, statements
+from outlast._internal.postgres.builds.fetch import fetch, fetched
+from outlast._internal.postgres.builds.fetch_consent import may_fetch
+from outlast._internal.postgres.builds.install import BUILD, PostgresInstall
 
 _SOCKET_DIRECTORY: Final = "/run/postgresql"
 """The default socket directory of Debian's and Red Hat's builds. PostgreSQL's own default is /tmp."""

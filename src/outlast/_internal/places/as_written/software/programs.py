@@ -16,17 +16,17 @@ from pathlib import Path
 from typing import Final
 
 import outlast
-from outlast.errors import UnavailableError
-from outlast.hosts.state import cache_folder
-from outlast.plugins._deployment.hosts import HostFile, Stack, StackHost
-from outlast.plugins._deployment.model.keepalived import keepalived_of
-from outlast.plugins._deployment.services import running, services_of
-from outlast.plugins._stack.entry import uses_tls
-from outlast.plugins._stack.facts import statements
-from outlast.plugins._stack.guest import client, commands
-from outlast.plugins._stack.versions.patroni_builds import PatroniBuild
-from outlast.plugins._stack.versions.postgres_features import lacking_features
-from outlast.plugins.postgres.builds.install import CONTRIB, PostgresInstall, find, installed
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
+from outlast._internal.deployment.model.keepalived import keepalived_of
+from outlast._internal.deployment.services import running, services_of
+from outlast._internal.deployment.stack.facts import statements
+from outlast._internal.lab.hosts.state import cache_folder
+from outlast._internal.places.as_written.guest import client, commands
+from outlast._internal.places.as_written.production.entry import uses_tls
+from outlast._internal.places.as_written.software.patroni_builds import PatroniBuild
+from outlast._internal.places.as_written.software.postgres_features import lacking_features
+from outlast._internal.postgres.builds.install import CONTRIB, PostgresInstall, find, installed
 
 _PACKAGES: Final = {"ip": "iproute2", "sshd": "openssh", "killall": "psmisc", "repmgrd": "repmgr"}
 _DAEMONS: Final = (
@@ -276,6 +276,6 @@ def supply_programs(host: StackHost, builds: HostPrograms) -> dict[str, Path]:
         host.supply(path, client_script())
     for name in ("init", "dns"):
         # Block the import of ssl, which is slow to load. asyncio works without it.
-        code = f"sys.modules['ssl'] = None\nfrom outlast.plugins._stack.guest.{name} import main\nmain()\n"
+        code = f"sys.modules['ssl'] = None\nfrom outlast._internal.places.as_written.guest.{name} import main\nmain()\n"
         host.supply(f"/usr/lib/outlast/{name}", _outlast_script(code))
     return {path: target for path, target in links.items() if Path(path) != target}

@@ -9,11 +9,11 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.releases import is_older
-from outlast.plugins._stack.versions.patroni_builds import bundled_patroni
-from outlast.systems.assessment import Remedy
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.releases import is_older
+from outlast._internal.lab.interfaces.assessment import Remedy
+from outlast._internal.places.as_written.software.patroni_builds import bundled_patroni
 
 UPGRADE_KEY: Final = "upgrade.patroni"
 _LISTED: Final = re.compile(rb"(?im)^([ \t]*[^#\s]\S*[ \t]+patroni:)[^\r\n]*")

@@ -13,8 +13,8 @@ import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
-from outlast.plugins._stack.versions.patroni_builds import INITDB_COPIES
-from outlast.systems._start_copy import START_COPY
+from outlast._internal.lab.interfaces.start_copy import START_COPY
+from outlast._internal.places.as_written.software.patroni_builds import INITDB_COPIES
 
 
 @contextlib.contextmanager

@@ -12,33 +12,33 @@ from typing import Any, Final
 import psycopg
 from psycopg import sql
 
-from outlast._polling import poll_interval_s
-from outlast.errors import ClusterError, StalledError
-from outlast.history._lab_differences import described
-from outlast.hosts.base import Program
-from outlast.plugins._deployment.hosts import DATA_FILES, FIRST_BOOT, Stack, StackHost
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.pgpool import PgpoolInstance
-from outlast.plugins._deployment.services import running, services_of
-from outlast.plugins._stack import hosts
-from outlast.plugins._stack.archive import stanza_command
-from outlast.plugins._stack.cluster import StackCluster
-from outlast.plugins._stack.facts import uses_raft
-from outlast.plugins._stack.guest.init import INSTALLED
-from outlast.plugins._stack.guest.journal import FAILED, FOLLOW_S
-from outlast.plugins._stack.initdb_copy import sharing_initdb
-from outlast.plugins._stack.observed_roles import add_observed_roles
-from outlast.plugins._stack.passwords import RANDOM_PASSWORD, pgpool_logins
-from outlast.plugins._stack.patroni_files import CONFIG_FILES, config_directory
-from outlast.plugins._stack.start_logs import StartLogs
-from outlast.plugins._stack.versions.patroni_builds import INSTALLING, RAFT_VOTER
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.systems._kept_probes import keeping_probes
-from outlast.systems.base import Progress
-from outlast.systems.credentials import PASSFILE
-from outlast.systems.wait import Unmet, stop_polling, wait_for
-from outlast.timeout_scaling import scaled
-from outlast.workloads.config import CLIENT_HOST
+from outlast._internal.base.errors import ClusterError, StalledError
+from outlast._internal.base.lab_differences import described
+from outlast._internal.base.polling import poll_interval_s
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.deployment.hosts import DATA_FILES, FIRST_BOOT, Stack, StackHost
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.pgpool import PgpoolInstance
+from outlast._internal.deployment.services import running, services_of
+from outlast._internal.deployment.stack.facts import uses_raft
+from outlast._internal.deployment.stack.passwords import RANDOM_PASSWORD, pgpool_logins
+from outlast._internal.drill.workloads.config import CLIENT_HOST
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.interfaces.base import Progress
+from outlast._internal.lab.interfaces.credentials import PASSFILE
+from outlast._internal.lab.interfaces.kept_probes import keeping_probes
+from outlast._internal.lab.interfaces.wait import Unmet, stop_polling, wait_for
+from outlast._internal.places.as_written.guest.init import INSTALLED
+from outlast._internal.places.as_written.guest.journal import FAILED, FOLLOW_S
+from outlast._internal.places.as_written.production.archive import stanza_command
+from outlast._internal.places.as_written.running.cluster import StackCluster
+from outlast._internal.places.as_written.sandbox import hosts
+from outlast._internal.places.as_written.sandbox.patroni_files import CONFIG_FILES, config_directory
+from outlast._internal.places.as_written.software.patroni_builds import INSTALLING, RAFT_VOTER
+from outlast._internal.places.as_written.startup.initdb_copy import sharing_initdb
+from outlast._internal.places.as_written.startup.observed_roles import add_observed_roles
+from outlast._internal.places.as_written.startup.start_logs import StartLogs
+from outlast._internal.postgres.builds.install import PostgresInstall
 
 STEP_S: Final = 60.0
 REPORT_S: Final = 20.0

@@ -7,15 +7,15 @@ from typing import Final
 import psycopg
 from psycopg import sql
 
-from outlast.errors import ClusterError
-from outlast.plugins._deployment.facts.model import AuthFunction
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.model.pgbouncer import pgbouncer_of
-from outlast.plugins._deployment.services import running
-from outlast.plugins._deployment.settings import auth_function_name
-from outlast.plugins._stack.auth_query import auth_users
-from outlast.plugins._stack.cluster import StackCluster
-from outlast.plugins._stack.observed import role_settings
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.deployment.facts.model import AuthFunction
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.model.pgbouncer import pgbouncer_of
+from outlast._internal.deployment.services import running
+from outlast._internal.deployment.settings import auth_function_name
+from outlast._internal.places.as_written.production.auth_query import auth_users
+from outlast._internal.places.as_written.production.observed import role_settings
+from outlast._internal.places.as_written.running.cluster import StackCluster
 
 TIMEOUT_S: Final = 30.0
 _APPLIED: Final = (

@@ -8,15 +8,15 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from outlast._secrets import redacted_log
-from outlast.clock import timestamp
-from outlast.clusters.early_exit import excerpt
-from outlast.hosts.state import state_folder
-from outlast.plugins._deployment.hosts import StackHost
-from outlast.plugins._deployment.services import HostService
-from outlast.plugins._stack.cluster import StackCluster
-from outlast.plugins._stack.guest.journal import unit_log
-from outlast.run.node_logs import end_of
+from outlast._internal.base.clock import timestamp
+from outlast._internal.base.secrets import redacted_log
+from outlast._internal.deployment.hosts import StackHost
+from outlast._internal.deployment.services import HostService
+from outlast._internal.drill.run.node_logs import end_of
+from outlast._internal.lab.clusters.early_exit import excerpt
+from outlast._internal.lab.hosts.state import state_folder
+from outlast._internal.places.as_written.guest.journal import unit_log
+from outlast._internal.places.as_written.running.cluster import StackCluster
 
 KEPT_MAX: Final = 20
 _ERROR_LINE: Final = re.compile(r"(?m)^.*(?:ERROR|FATAL|ALERT|PANIC|[Ee]rror:).*")

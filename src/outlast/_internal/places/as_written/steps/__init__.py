@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.services import running
-from outlast.plugins._stack.steps import programs, servers
-from outlast.plugins._stack.steps.drop_ins import drop_in_steps
-from outlast.plugins._stack.steps.file_edits import FileEdit, edits_of, script_steps
-from outlast.plugins._stack.steps.owners import is_server_file, owner_of
-from outlast.plugins._stack.steps.patroni import PatroniRollout, changed_keys
-from outlast.plugins._stack.versions.upgrade import upgrade_steps
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.services import running
+from outlast._internal.places.as_written.software.upgrade import upgrade_steps
+from outlast._internal.places.as_written.steps import programs, servers
+from outlast._internal.places.as_written.steps.drop_ins import drop_in_steps
+from outlast._internal.places.as_written.steps.file_edits import FileEdit, edits_of, script_steps
+from outlast._internal.places.as_written.steps.owners import is_server_file, owner_of
+from outlast._internal.places.as_written.steps.patroni import PatroniRollout, changed_keys
 
 _INTRODUCTION: Final = (
     "The diff is of a copy of your files. The next steps make the same change on your hosts. Run them in order, "

@@ -7,10 +7,10 @@ import shlex
 from collections.abc import Mapping
 from pathlib import PurePosixPath
 
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.services import HostService, services_of
-from outlast.plugins._stack.patches import created_files, patched
-from outlast.plugins._stack.steps.shell import host_steps
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.services import HostService, services_of
+from outlast._internal.deployment.stack.patches import created_files, patched
+from outlast._internal.places.as_written.steps.shell import host_steps
 
 
 def drop_in_steps(after: Stack, diffs: Mapping[str, str]) -> list[str]:

@@ -14,11 +14,11 @@ from difflib import SequenceMatcher
 from pathlib import Path
 from typing import Final
 
-from outlast.plugins._deployment.hosts import DATA_FILES, Stack, StackHost
-from outlast.plugins._stack.facts import host_facts
-from outlast.plugins._stack.patches import patched
-from outlast.plugins._stack.steps.shell import WORK_DIRECTORY, host_steps, saved
-from outlast.plugins.postgres.editing.diff import hidden_lines
+from outlast._internal.deployment.hosts import DATA_FILES, Stack, StackHost
+from outlast._internal.deployment.stack.facts import host_facts
+from outlast._internal.deployment.stack.patches import patched
+from outlast._internal.places.as_written.steps.shell import WORK_DIRECTORY, host_steps, saved
+from outlast._internal.postgres.editing.diff import hidden_lines
 
 _START: Final = "(start of the file)"
 _END: Final = "(end of the file)"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import PurePosixPath
 from typing import Final
 
-from outlast.plugins._deployment.services import HostService, services_of
-from outlast.plugins._stack.steps.file_edits import FileEdit
+from outlast._internal.deployment.services import HostService, services_of
+from outlast._internal.places.as_written.steps.file_edits import FileEdit
 
 _READ_AT_START: Final = ("ExecStart", "Environment", "EnvironmentFile", "User", "Group", "WorkingDirectory")
 _SERVER_FILES: Final = (

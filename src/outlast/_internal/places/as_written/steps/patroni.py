@@ -10,27 +10,27 @@ import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final
 
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.patroni_releases import DYNAMIC_SETTINGS, NODE_SETTINGS
-from outlast.plugins._deployment.releases import version_key
-from outlast.plugins._deployment.services import running
-from outlast.plugins._deployment.settings import dig
-from outlast.plugins._stack.facts import sync_of
-from outlast.plugins._stack.steps import watchdog
-from outlast.plugins._stack.steps.file_edits import FileEdit, edit_command
-from outlast.plugins._stack.steps.owners import changes_process
-from outlast.plugins._stack.steps.patroni_node import (
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.patroni_releases import DYNAMIC_SETTINGS, NODE_SETTINGS
+from outlast._internal.deployment.releases import version_key
+from outlast._internal.deployment.services import running
+from outlast._internal.deployment.settings import dig
+from outlast._internal.deployment.stack.facts import sync_of
+from outlast._internal.places.as_written.steps import watchdog
+from outlast._internal.places.as_written.steps.file_edits import FileEdit, edit_command
+from outlast._internal.places.as_written.steps.owners import changes_process
+from outlast._internal.places.as_written.steps.patroni_node import (
     FUNCTIONS_FILE,
     LOAD_FUNCTIONS,
     PatroniHost,
     functions,
     patroni_version,
 )
-from outlast.plugins._stack.steps.shell import host_steps, saved
-from outlast.plugins.postgres.editing._parameters import NEED_RESTART
-from outlast.plugins.postgres.editing.diff import holds_secret
-from outlast.plugins.postgres.editing.editor import PARAMETERS
+from outlast._internal.places.as_written.steps.shell import host_steps, saved
+from outlast._internal.postgres.editing.diff import holds_secret
+from outlast._internal.postgres.editing.editor import PARAMETERS
+from outlast._internal.postgres.editing.parameters import NEED_RESTART
 
 KeyPath = tuple[str, ...]
 

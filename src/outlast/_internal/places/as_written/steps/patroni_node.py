@@ -12,13 +12,13 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Final
 
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.model.patroni import local_config
-from outlast.plugins._deployment.model.patroni_local import PatroniLocalConfig
-from outlast.plugins._deployment.releases import version_key
-from outlast.plugins._deployment.services import HostService
-from outlast.plugins._stack.facts import host_facts
-from outlast.plugins._stack.steps.shell import WAIT_FOR, WAIT_S, WORK_DIRECTORY
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.model.patroni import local_config
+from outlast._internal.deployment.model.patroni_local import PatroniLocalConfig
+from outlast._internal.deployment.releases import version_key
+from outlast._internal.deployment.services import HostService
+from outlast._internal.deployment.stack.facts import host_facts
+from outlast._internal.places.as_written.steps.shell import WAIT_FOR, WAIT_S, WORK_DIRECTORY
 
 FUNCTIONS_FILE: Final = "patroni.sh"
 LOAD_FUNCTIONS: Final = f". {WORK_DIRECTORY}/{FUNCTIONS_FILE}"

@@ -7,12 +7,12 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
 
-from outlast.plugins._deployment.hosts import Stack
-from outlast.plugins._deployment.services import HostService, running
-from outlast.plugins._stack.facts import host_facts
-from outlast.plugins._stack.steps.file_edits import FileEdit, edit_command
-from outlast.plugins._stack.steps.owners import changes_process, is_unit_file, owner_of
-from outlast.plugins._stack.steps.shell import WAIT_S, host_steps
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.services import HostService, running
+from outlast._internal.deployment.stack.facts import host_facts
+from outlast._internal.places.as_written.steps.file_edits import FileEdit, edit_command
+from outlast._internal.places.as_written.steps.owners import changes_process, is_unit_file, owner_of
+from outlast._internal.places.as_written.steps.shell import WAIT_S, host_steps
 
 _RELOADED: Final = ("haproxy", "keepalived", "pgbouncer")
 _PGBOUNCER_READS_AT_START: Final = {"listen_addr", "listen_port", "unix_socket_dir", "user", "so_reuseport"}

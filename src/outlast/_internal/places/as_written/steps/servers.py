@@ -6,14 +6,14 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.plugins._deployment.hosts import Stack, StackHost
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.services import running, services_of
-from outlast.plugins._stack.facts import host_facts, is_on, logins
-from outlast.plugins._stack.steps.file_edits import FileEdit, edit_command
-from outlast.plugins._stack.steps.shell import WAIT_FOR, WORK_DIRECTORY, host_steps, saved
-from outlast.plugins.postgres.editing._parameters import ANY_STANDBY, NEED_RESTART
-from outlast.plugins.postgres.editing.postgresql_conf import STANDBY_NAMES
+from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.services import running, services_of
+from outlast._internal.deployment.stack.facts import host_facts, is_on, logins
+from outlast._internal.places.as_written.steps.file_edits import FileEdit, edit_command
+from outlast._internal.places.as_written.steps.shell import WAIT_FOR, WORK_DIRECTORY, host_steps, saved
+from outlast._internal.postgres.editing.parameters import ANY_STANDBY, NEED_RESTART
+from outlast._internal.postgres.editing.postgresql_conf import STANDBY_NAMES
 
 _FUNCTIONS_FILE: Final = "postgres.sh"
 _LOAD: Final = f". {WORK_DIRECTORY}/{_FUNCTIONS_FILE}"

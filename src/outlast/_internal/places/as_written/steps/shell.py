@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from outlast.plugins.postgres.editing.editor import untested
+from outlast._internal.postgres.editing.editor import untested
 
 WORK_DIRECTORY: Final = "/root/outlast-fix"
 """The directory on each of the user's hosts that holds the steps' scripts and the backups of edited files."""

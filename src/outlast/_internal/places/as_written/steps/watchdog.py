@@ -8,9 +8,9 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
-from outlast.plugins._deployment.model.patroni_local import DEFAULT_WATCHDOG
-from outlast.plugins._stack.steps.patroni_node import LOAD_FUNCTIONS, PatroniHost
-from outlast.plugins._stack.steps.shell import host_steps
+from outlast._internal.deployment.model.patroni_local import DEFAULT_WATCHDOG
+from outlast._internal.places.as_written.steps.patroni_node import LOAD_FUNCTIONS, PatroniHost
+from outlast._internal.places.as_written.steps.shell import host_steps
 
 
 def device_steps(nodes: Sequence[PatroniHost]) -> list[str]:

@@ -11,23 +11,23 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast.config import ClusterSpec, DrillSpec
-from outlast.errors import ClusterError, HostError
-from outlast.faults.base import Fault
-from outlast.history._rule_settings import RULE_SETTINGS
-from outlast.hosts.base import Lab, ProcessInfo
-from outlast.plugins.attached._containers.faults import CONTAINER_FAULTS
-from outlast.plugins.attached._containers.logs import copy_log, last_line
-from outlast.plugins.attached._containers.machines import ContainerMachines
-from outlast.plugins.attached._containers.programs import patronictl_command
-from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.plugins.attached.session import SCHEMA_NOTE, session
-from outlast.plugins.attached.spec import AttachedSpec
-from outlast.plugins.postgres.servers.remote_probe import ServerSighting
-from outlast.systems import credentials
-from outlast.systems.base import ClusterView, Role
-from outlast.systems.remote import CollectedLogs
-from outlast.systems.wait import accepted, wait_for
+from outlast._internal.base.config import ClusterSpec, DrillSpec
+from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.drill.faults.base import Fault
+from outlast._internal.lab.hosts.base import Lab, ProcessInfo
+from outlast._internal.lab.interfaces import credentials
+from outlast._internal.lab.interfaces.base import ClusterView, Role
+from outlast._internal.lab.interfaces.remote import CollectedLogs
+from outlast._internal.lab.interfaces.wait import accepted, wait_for
+from outlast._internal.places.attached.containers.faults import CONTAINER_FAULTS
+from outlast._internal.places.attached.containers.logs import copy_log, last_line
+from outlast._internal.places.attached.containers.machines import ContainerMachines
+from outlast._internal.places.attached.containers.programs import patronictl_command
+from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.places.attached.session import SCHEMA_NOTE, session
+from outlast._internal.places.attached.spec import AttachedSpec
+from outlast._internal.postgres.servers.remote_probe import ServerSighting
+from outlast._internal.results.history.rule_settings import RULE_SETTINGS
 
 _DOWN: Final = ("exited", "restarting")
 _MOVE_S: Final = 10.0

@@ -9,19 +9,19 @@ import signal
 from collections.abc import Mapping, Sequence
 from typing import Final, cast
 
-from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, End, Fault, Injection, number, of_target
-from outlast.faults.process.process_signal import MANAGER, SERVER
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.hosts.attached import remote_agent
-from outlast.net import nft
-from outlast.net.base import Rule
-from outlast.net.netlink import NetlinkMessage, encode_batch
-from outlast.net.ruleset import cable_table, cut_table, remove_table
-from outlast.plugins.attached._containers.machines import ContainerMachines
-from outlast.systems.base import Cluster
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, number, of_target
+from outlast._internal.drill.faults.process.process_signal import MANAGER, SERVER
+from outlast._internal.lab.hosts.attached import remote_agent
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.net import nft
+from outlast._internal.lab.net.base import Rule
+from outlast._internal.lab.net.netlink import NetlinkMessage, encode_batch
+from outlast._internal.lab.net.ruleset import cable_table, cut_table, remove_table
+from outlast._internal.places.attached.containers.machines import ContainerMachines
+from outlast._internal.results.history.history import Ending
 
 _KNOCK_S: Final = 0.5
 _ANY_PORT: Final = 9

@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from outlast._secrets import redacted_log, secrets_in
-from outlast.plugins.attached._containers.machines import ContainerMachines
+from outlast._internal.base.secrets import redacted_log, secrets_in
+from outlast._internal.places.attached.containers.machines import ContainerMachines
 
 _LINES_MAX: Final = 20_000
 _QUOTED_CHARS_MAX: Final = 200

@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast.hosts.docker._project_control import ContainerProcess, ProjectControl
-from outlast.hosts.docker.daemon import TIMEOUT_S
-from outlast.plugins.attached._containers import RECORD
-from outlast.plugins.attached._containers.programs import program_of
-from outlast.systems.base import Cluster
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.docker.daemon import TIMEOUT_S
+from outlast._internal.lab.hosts.docker.project_control import ContainerProcess, ProjectControl
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.places.attached.containers import RECORD
+from outlast._internal.places.attached.containers.programs import program_of
 
 _DOCKER_STOP_S: Final = 10
 _STOP_MAX_S: Final = 30

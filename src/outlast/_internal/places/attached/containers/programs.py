@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import PurePosixPath
 from typing import Final
 
-from outlast.hosts.docker._project_control import ContainerProcess
+from outlast._internal.lab.hosts.docker.project_control import ContainerProcess
 
 PROGRAMS: Final = (
     *("patroni", "repmgrd", "pg_autoctl", "pgpool", "etcd", "consul", "zookeeper"),

@@ -7,8 +7,8 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from outlast.net._flows import Flow
-from outlast.net.base import Packets, Rule
+from outlast._internal.lab.net.base import Packets, Rule
+from outlast._internal.lab.net.flows import Flow
 
 _VRRP_GROUPS: Final = ("224.0.0.18", "ff02::12")
 _WITH_PORTS: Final = ("tcp", "udp")

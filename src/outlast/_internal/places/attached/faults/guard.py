@@ -12,29 +12,29 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.config.target_lists import split_targets
-from outlast.errors import ConfigError, HostError, UnavailableError
-from outlast.faults.base import Effect, End, Fault, Injection
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.plugins.attached._candidates import NoCandidateError, find_candidates, has_known_error
-from outlast.plugins.attached._failover_obstacles import observe_once
-from outlast.plugins.attached._refusals import (
+from outlast._internal.base.config.target_lists import split_targets
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HostError, UnavailableError
+from outlast._internal.drill.faults.base import Effect, End, Fault, Injection
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView
+from outlast._internal.places.attached.candidates import NoCandidateError, find_candidates, has_known_error
+from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.failover_obstacles import observe_once
+from outlast._internal.places.attached.faults.hooks import ContainerPowerOff, HookFault, is_container_switch
+from outlast._internal.places.attached.faults.network import CarriedCut
+from outlast._internal.places.attached.faults.processes import CarriedSignal
+from outlast._internal.places.attached.faults.services import CleanReboot, UnitStop
+from outlast._internal.places.attached.faults.steps import SteppedFault
+from outlast._internal.places.attached.machines import BOOT_S
+from outlast._internal.places.attached.refusals import (
     possible_hosts,
     program_of,
     quorum_loss,
     shared_refusal,
     takes_dcs_member,
 )
-from outlast.plugins.attached._units import HostUnits
-from outlast.plugins.attached.cluster import AttachedServers
-from outlast.plugins.attached.faults._services import CleanReboot, UnitStop
-from outlast.plugins.attached.faults.hooks import ContainerPowerOff, HookFault, is_container_switch
-from outlast.plugins.attached.faults.network import CarriedCut
-from outlast.plugins.attached.faults.processes import CarriedSignal
-from outlast.plugins.attached.faults.steps import SteppedFault
-from outlast.plugins.attached.machines import BOOT_S
-from outlast.systems.base import Cluster, ClusterView
+from outlast._internal.places.attached.units import HostUnits
+from outlast._internal.results.history.history import Ending
 
 _STANDBY_TARGETS: Final = frozenset({"one-standby", "sync-standby"})
 

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from outlast.errors import HostError
-from outlast.faults.base import Effect, Injection
-from outlast.hosts.attached.transport import DOCKER
-from outlast.plugins.attached.faults.steps import MachineAction, SteppedFault
-from outlast.plugins.attached.machines import HERE
-from outlast.plugins.attached.spec import AttachedSpec, FaultHook
-from outlast.systems.base import Cluster
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults.base import Effect, Injection
+from outlast._internal.lab.hosts.attached.transport import DOCKER
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.places.attached.faults.steps import MachineAction, SteppedFault
+from outlast._internal.places.attached.machines import HERE
+from outlast._internal.places.attached.spec import AttachedSpec, FaultHook
 
 
 def is_container_switch(name: str, attached: AttachedSpec) -> bool:

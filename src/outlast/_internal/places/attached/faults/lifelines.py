@@ -15,11 +15,11 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.hosts.attached._network_use import NetworkUse, NextHop, OpenSocket, network_use
-from outlast.hosts.attached.transport import SSH
-from outlast.net._flows import Flow
-from outlast.plugins.attached.machines import HERE, Machines
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.hosts.attached.network_use import NetworkUse, NextHop, OpenSocket, network_use
+from outlast._internal.lab.hosts.attached.transport import SSH
+from outlast._internal.lab.net.flows import Flow
+from outlast._internal.places.attached.machines import HERE, Machines
 
 _SSH: Final = "Outlast's SSH"
 _PLAIN_DEVICES: Final = (

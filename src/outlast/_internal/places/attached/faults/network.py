@@ -15,25 +15,25 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, Injection
-from outlast.faults.network.link_fault import around, far_ends, ports_of
-from outlast.faults.network.net_partition import Hosts, partition
-from outlast.history.documents import JSON
-from outlast.hosts.attached._network_use import NetworkUse
-from outlast.hosts.attached.transport import CarriedAgent
-from outlast.net.base import CUT, Packets, Rule
-from outlast.net.ruleset import flow_table, pairs
-from outlast.plugins.attached.cluster import AttachedServers
-from outlast.plugins.attached.faults._cuts import CutPeer, MachineCut
-from outlast.plugins.attached.faults._lifelines import Lifeline, except_for, find_lifelines, flows_of
-from outlast.plugins.attached.faults.steps import MachineAction, SteppedFault, actions_of
-from outlast.plugins.attached.spec import DCS_PROGRAMS
-from outlast.plugins.postgres.faults.sql_fault import rows
-from outlast.plugins.postgres.servers.remote_probe import is_local
-from outlast.plugins.postgres.servers.wal_consumers import STANDBYS
-from outlast.systems.base import Cluster
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.faults.base import Effect, Injection
+from outlast._internal.drill.faults.network.link_fault import around, far_ends, ports_of
+from outlast._internal.drill.faults.network.net_partition import Hosts, partition
+from outlast._internal.lab.hosts.attached.network_use import NetworkUse
+from outlast._internal.lab.hosts.attached.transport import CarriedAgent
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.net.base import CUT, Packets, Rule
+from outlast._internal.lab.net.ruleset import flow_table, pairs
+from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.faults.cuts import CutPeer, MachineCut
+from outlast._internal.places.attached.faults.lifelines import Lifeline, except_for, find_lifelines, flows_of
+from outlast._internal.places.attached.faults.steps import MachineAction, SteppedFault, actions_of
+from outlast._internal.places.attached.spec import DCS_PROGRAMS
+from outlast._internal.postgres.faults.sql_fault import rows
+from outlast._internal.postgres.servers.remote_probe import is_local
+from outlast._internal.postgres.servers.wal_consumers import STANDBYS
 
 KNOCK_S: Final = 0.5
 _STANDBYS: Final = f"SELECT host(client_addr) FROM {STANDBYS} r"

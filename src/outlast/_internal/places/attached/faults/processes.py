@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, End, Injection
-from outlast.faults.process.process_signal import MANAGER, SERVER
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.hosts.attached.remote_agent import Step
-from outlast.hosts.attached.transport import DOCKER
-from outlast.plugins.attached._refusals import program_of
-from outlast.plugins.attached.faults._lifelines import find_lifelines
-from outlast.plugins.attached.faults._silence import add_silence, responding_addresses
-from outlast.plugins.attached.faults.steps import MachineAction, SteppedFault, actions_of
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.drill.faults.base import Effect, End, Injection
+from outlast._internal.drill.faults.process.process_signal import MANAGER, SERVER
+from outlast._internal.lab.hosts.attached.remote_agent import Step
+from outlast._internal.lab.hosts.attached.transport import DOCKER
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.places.attached.faults.lifelines import find_lifelines
+from outlast._internal.places.attached.faults.silence import add_silence, responding_addresses
+from outlast._internal.places.attached.faults.steps import MachineAction, SteppedFault, actions_of
+from outlast._internal.places.attached.refusals import program_of
+from outlast._internal.results.history.history import Ending
 
 SSH_PORT: Final = 22
 KNOCK_S: Final = 0.5

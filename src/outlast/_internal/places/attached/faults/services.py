@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, End, Injection
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.plugins._stack.service_faults import DRAIN_S
-from outlast.plugins.attached._refusals import program_of, shared_refusal
-from outlast.plugins.attached.faults.steps import MachineAction, SteppedFault, actions_of
-from outlast.systems._sealed_hosts import SHUTDOWN_S
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.drill.faults.base import Effect, End, Injection
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.sealed_hosts import SHUTDOWN_S
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.as_written.running.service_faults import DRAIN_S
+from outlast._internal.places.attached.faults.steps import MachineAction, SteppedFault, actions_of
+from outlast._internal.places.attached.refusals import program_of, shared_refusal
+from outlast._internal.results.history.history import Ending
 
 _POOLERS: Final = ("pgbouncer", "pgpool")
 

@@ -6,14 +6,14 @@ import asyncio
 import ipaddress
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.hosts.attached.transport import SSH
-from outlast.net._flows import Flow
-from outlast.net.ruleset import arp_silence_table, flow_table
-from outlast.plugins.attached.faults._lifelines import except_for, find_lifelines, flows_of
-from outlast.plugins.attached.faults.steps import MachineAction
-from outlast.plugins.attached.machines import Machines
-from outlast.plugins.attached.spec import AttachedHost
+from outlast._internal.base.errors import HostError
+from outlast._internal.lab.hosts.attached.transport import SSH
+from outlast._internal.lab.net.flows import Flow
+from outlast._internal.lab.net.ruleset import arp_silence_table, flow_table
+from outlast._internal.places.attached.faults.lifelines import except_for, find_lifelines, flows_of
+from outlast._internal.places.attached.faults.steps import MachineAction
+from outlast._internal.places.attached.machines import Machines
+from outlast._internal.places.attached.spec import AttachedHost
 
 _EVERYTHING: Final = Flow()
 

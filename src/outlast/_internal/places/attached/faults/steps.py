@@ -14,18 +14,18 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any, cast
 
-from outlast.clock import now_ns
-from outlast.errors import HostError
-from outlast.faults.base import End, Fault, Injection
-from outlast.history.documents import JSON
-from outlast.history.history import Ending, Said
-from outlast.hosts.attached.remote_agent import Step
-from outlast.net.netlink import NetlinkMessage, encode_batch
-from outlast.net.ruleset import remove_table
-from outlast.plugins.attached._units import HostUnits
-from outlast.plugins.attached.cluster import AttachedServers
-from outlast.plugins.attached.machines import HERE
-from outlast.systems.base import Cluster
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults.base import End, Fault, Injection
+from outlast._internal.lab.hosts.attached.remote_agent import Step
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.net.netlink import NetlinkMessage, encode_batch
+from outlast._internal.lab.net.ruleset import remove_table
+from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.machines import HERE
+from outlast._internal.places.attached.units import HostUnits
+from outlast._internal.results.history.history import Ending, Said
 
 
 @dataclass(slots=True)

@@ -17,27 +17,27 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.clusters.lookup import lab_folder
-from outlast.errors import ClusterError, ConfigError, UnavailableError
-from outlast.hosts.attached.transport import SSH, MachineAccess
-from outlast.plugins._deployment.facts.observe import together
-from outlast.plugins._deployment.formats.patroni import split_address
-from outlast.plugins._deployment.local import output_of
-from outlast.plugins._deployment.model.patroni import local_config
-from outlast.plugins._stack import facts
-from outlast.plugins._stack.collect.host import CollectedHost
-from outlast.plugins._stack.entry import entry_of
-from outlast.plugins.attached._ssh.logins import with_logins
-from outlast.plugins.attached._ssh.sharing import shared_services
-from outlast.plugins.attached._ssh.site import ObservedSite, SiteHost, read_site, site_of
-from outlast.plugins.attached.api_tls import ApiTls
-from outlast.plugins.attached.attachment import amended, store
-from outlast.plugins.attached.managers import NO_MANAGER, UNKNOWN_OUTAGE_S
-from outlast.plugins.attached.spec import AttachedHost, AttachedNode, AttachedSpec, as_name
-from outlast.plugins.postgres.servers.remote_probe import CONNECT_TIMEOUT_S, SERVERS_MAX, defaults, is_local
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.deployment.collect.host import CollectedHost
+from outlast._internal.deployment.facts.observe import together
+from outlast._internal.deployment.formats.patroni import split_address
+from outlast._internal.deployment.local import output_of
+from outlast._internal.deployment.model.patroni import local_config
+from outlast._internal.deployment.stack import facts
+from outlast._internal.lab.clusters.lookup import lab_folder
+from outlast._internal.lab.hosts.attached.transport import SSH, MachineAccess
+from outlast._internal.places.as_written.production.entry import entry_of
+from outlast._internal.places.attached.api_tls import ApiTls
+from outlast._internal.places.attached.attachment import amended, store
+from outlast._internal.places.attached.managers import NO_MANAGER, UNKNOWN_OUTAGE_S
+from outlast._internal.places.attached.spec import AttachedHost, AttachedNode, AttachedSpec, as_name
+from outlast._internal.places.attached.ssh.logins import with_logins
+from outlast._internal.places.attached.ssh.sharing import shared_services
+from outlast._internal.places.attached.ssh.site import ObservedSite, SiteHost, read_site, site_of
+from outlast._internal.postgres.servers.remote_probe import CONNECT_TIMEOUT_S, SERVERS_MAX, defaults, is_local
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.attached")
 
 _HOST: Final = re.compile(r"(\w[\w.-]*@)?(\w[\w.-]*|\[[0-9a-fA-F:]+\])(:\d{1,5})?", re.ASCII)
 _CONSUL_SERVER_PORT: Final = 8300

@@ -13,25 +13,25 @@ from typing import Final, NamedTuple
 import psycopg
 from psycopg.conninfo import make_conninfo
 
-from outlast.errors import ClusterError
-from outlast.plugins._deployment.model.pgbouncer import pgbouncer_of
-from outlast.plugins._deployment.services import running
-from outlast.plugins._stack.entry import application
-from outlast.plugins._stack.facts import logins
-from outlast.plugins.attached._ssh.site import ObservedSite
-from outlast.plugins.attached.attachment import amended
-from outlast.plugins.attached.spec import LOAD_NAME, AttachedSpec
-from outlast.plugins.postgres.servers._any_encoding import open_connection
-from outlast.plugins.postgres.servers.remote_probe import (
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.deployment.model.pgbouncer import pgbouncer_of
+from outlast._internal.deployment.services import running
+from outlast._internal.deployment.stack.facts import logins
+from outlast._internal.places.as_written.production.entry import application
+from outlast._internal.places.attached.attachment import amended
+from outlast._internal.places.attached.spec import LOAD_NAME, AttachedSpec
+from outlast._internal.places.attached.ssh.site import ObservedSite
+from outlast._internal.postgres.servers.any_encoding import open_connection
+from outlast._internal.postgres.servers.remote_probe import (
     CONNECT_TIMEOUT_S,
     LOOK_TIMEOUT_S,
     defaults,
     one_line,
 )
-from outlast.plugins.postgres.servers.views import fetch_within
-from outlast.timeout_scaling import scaled
+from outlast._internal.postgres.servers.views import fetch_within
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.attached")
 
 _GUESSES_MAX: Final = 4
 _RIGHTS: Final = "SELECT current_database(), has_database_privilege(current_database(), 'CREATE')"

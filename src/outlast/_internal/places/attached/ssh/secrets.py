@@ -12,12 +12,12 @@ from functools import cache, cached_property
 from pathlib import Path
 from typing import Final
 
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import HostError, UnavailableError
-from outlast.hosts.agent import syscalls
-from outlast.hosts.attached.transport import MachineAccess
-from outlast.plugins.attached.api_tls import ApiTls
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.agent import syscalls
+from outlast._internal.lab.hosts.attached.transport import MachineAccess
+from outlast._internal.places.attached.api_tls import ApiTls
 
 _STRAGGLERS_S: Final = 3.0
 """The seconds to wait for the other hosts after the first has answered. It is short because a host may be down."""
@@ -142,7 +142,7 @@ class HostSecrets:
 
 async def _read_node(access: MachineAccess, unit: str) -> _NodeSecrets:
     # imported lazily: loading a cluster file must stay fast
-    from outlast.plugins._deployment.facts.services import survey
+    from outlast._internal.deployment.facts.services import survey
 
     running = (service for service in (await survey(access)).services if service.fact.program == "patroni")
     patroni = next((service for service in running if service.fact.unit == unit), None)

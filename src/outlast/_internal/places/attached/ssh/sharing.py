@@ -8,19 +8,19 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any, Final
 
-from outlast.plugins._deployment.facts.clients import HTTP_GET, parsed
-from outlast.plugins._deployment.facts.managers import etcd_access
-from outlast.plugins._deployment.facts.services import LiveService
-from outlast.plugins._deployment.model.keepalived import keepalived_of
-from outlast.plugins._deployment.model.pgbouncer import pgbouncer_of
-from outlast.plugins._deployment.model.pgpool import PgpoolInstance
-from outlast.plugins._deployment.remote import printable
-from outlast.plugins._deployment.services import STORES, services_of
-from outlast.plugins._deployment.settings import dig
-from outlast.plugins._stack.entry import entry_of
-from outlast.plugins._stack.facts import statements
-from outlast.plugins.attached._ssh.site import ObservedSite, SiteHost
-from outlast.plugins.attached.spec import OBSERVED
+from outlast._internal.deployment.facts.clients import HTTP_GET, parsed
+from outlast._internal.deployment.facts.managers import etcd_access
+from outlast._internal.deployment.facts.services import LiveService
+from outlast._internal.deployment.model.keepalived import keepalived_of
+from outlast._internal.deployment.model.pgbouncer import pgbouncer_of
+from outlast._internal.deployment.model.pgpool import PgpoolInstance
+from outlast._internal.deployment.remote import printable
+from outlast._internal.deployment.services import STORES, services_of
+from outlast._internal.deployment.settings import dig
+from outlast._internal.deployment.stack.facts import statements
+from outlast._internal.places.as_written.production.entry import entry_of
+from outlast._internal.places.attached.spec import OBSERVED
+from outlast._internal.places.attached.ssh.site import ObservedSite, SiteHost
 
 _SERVERS: Final = ("postgres", "patroni", "repmgrd")
 _PROXIES: Final = ("haproxy", "pgbouncer", "pgpool")

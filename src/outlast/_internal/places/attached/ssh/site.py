@@ -10,21 +10,21 @@ from itertools import combinations
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from outlast.errors import ClusterError
-from outlast.hosts.attached.transport import MachineAccess
-from outlast.plugins._deployment.facts.model import ServerFact
-from outlast.plugins._deployment.facts.services import LiveHost
-from outlast.plugins._deployment.hosts import Stack, StackHost
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.patroni import local_config
-from outlast.plugins._deployment.model.patroni_local import PatroniLocalConfig
-from outlast.plugins._deployment.services import HostService, services_at_boot, with_units
-from outlast.plugins._stack.collect.host import CollectedHost
-from outlast.plugins._stack.collect.output import collect_hosts
-from outlast.plugins._stack.directory import read_directory
-from outlast.plugins._stack.entry import virtual_addresses
-from outlast.plugins._stack.facts import host_facts
-from outlast.plugins.postgres.servers.remote_probe import is_local
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.deployment.collect.host import CollectedHost
+from outlast._internal.deployment.collect.output import collect_hosts
+from outlast._internal.deployment.facts.model import ServerFact
+from outlast._internal.deployment.facts.services import LiveHost
+from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.patroni import local_config
+from outlast._internal.deployment.model.patroni_local import PatroniLocalConfig
+from outlast._internal.deployment.services import HostService, services_at_boot, with_units
+from outlast._internal.deployment.stack.directory import read_directory
+from outlast._internal.deployment.stack.facts import host_facts
+from outlast._internal.lab.hosts.attached.transport import MachineAccess
+from outlast._internal.places.as_written.production.entry import virtual_addresses
+from outlast._internal.postgres.servers.remote_probe import is_local
 
 
 @dataclass(eq=False)

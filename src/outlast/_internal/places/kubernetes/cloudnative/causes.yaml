@@ -1,5 +1,5 @@
 # Rules that identify the cause of a failure from the logs of CloudNativePG's instances. The operator's own log is not
-# collected. The format is in checkers/causes/rules.py. Source of the messages: CloudNativePG 1.30.
+# collected. The format is in results/checkers/causes/rules.py. Source of the messages: CloudNativePG 1.30.
 steps:
   detection: {log: cloudnative-pg, node: other, match: 'INFO: (Acquiring primary lease|Setting myself as primary)'}
   election: {log: cloudnative-pg, node: other, match: 'INFO: Setting myself as primary'}

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
-from outlast.history.assessment import FindingKind
-from outlast.plugins.kubernetes._cloudnative import settings as keys
-from outlast.plugins.kubernetes._cloudnative.settings import ClusterSettings
-from outlast.systems.assessment import ObservedSymptom, Remedy
+from outlast._internal.lab.interfaces.assessment import ObservedSymptom, Remedy
+from outlast._internal.places.kubernetes.cloudnative import settings as keys
+from outlast._internal.places.kubernetes.cloudnative.settings import ClusterSettings
+from outlast._internal.results.history.assessment import FindingKind
 
 _DOWNTIME: Final = (FindingKind.SLOW_RECOVERY, FindingKind.NO_FAILOVER)
 _NO_SMART_SHUTDOWN: Final = Remedy(

@@ -10,8 +10,8 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.sections import ClusterSection
-from outlast.config.traits import SystemTraits
+from outlast._internal.base.config.sections import ClusterSection
+from outlast._internal.base.config.traits import SystemTraits
 
 SYSTEM: Final = "cloudnative-pg"
 TRAITS: Final = SystemTraits(title="CloudNativePG", adapts_sync=True, runs_user_files=True)

@@ -9,14 +9,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any, Final
 
-from outlast.config import ClusterSpec, NodeSpec
-from outlast.history._review import REVIEW_KEY
-from outlast.plugins._deployment.operators.cloudnative import PROMOTION_S
-from outlast.plugins.attached.spec import as_name
-from outlast.plugins.kubernetes._cloudnative.section import SECTION, SYSTEM
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError
-from outlast.plugins.kubernetes.operators.base import dig
-from outlast.plugins.kubernetes.operators.cloudnative import CloudNativePG
+from outlast._internal.base.config import ClusterSpec, NodeSpec
+from outlast._internal.deployment.operators.cloudnative import PROMOTION_S
+from outlast._internal.places.attached.spec import as_name
+from outlast._internal.places.kubernetes.cloudnative.section import SECTION, SYSTEM
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError
+from outlast._internal.places.kubernetes.operators.base import dig
+from outlast._internal.places.kubernetes.operators.cloudnative import CloudNativePG
+from outlast._internal.results.history.review import REVIEW_KEY
 
 INSTANCES: Final = "spec.instances"
 SMART_SHUTDOWN: Final = "spec.smartShutdownTimeout"

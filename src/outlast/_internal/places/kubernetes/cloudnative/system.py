@@ -9,17 +9,17 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.config import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.hosts.base import Lab
-from outlast.plugins.kubernetes._cloudnative.remedies import remedies
-from outlast.plugins.kubernetes._cloudnative.section import SYSTEM
-from outlast.plugins.kubernetes._cloudnative.settings import ClusterSettings, with_fix
-from outlast.systems.assessment import ObservedSymptom, Remedy
-from outlast.systems.base import ClusterView, OutageModel, Progress
-from outlast.systems.credentials import Credentials
-from outlast.systems.registry import system
-from outlast.systems.system import System
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces.assessment import ObservedSymptom, Remedy
+from outlast._internal.lab.interfaces.base import ClusterView, OutageModel, Progress
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.system import System
+from outlast._internal.places.kubernetes.cloudnative.remedies import remedies
+from outlast._internal.places.kubernetes.cloudnative.section import SYSTEM
+from outlast._internal.places.kubernetes.cloudnative.settings import ClusterSettings, with_fix
 
 _NO_LAB: Final = "CloudNativePG runs only in Kubernetes; use outlast assess FILE --kubernetes CONTEXT"
 

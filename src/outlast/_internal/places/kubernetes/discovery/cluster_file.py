@@ -10,20 +10,20 @@ from typing import Any, Final, TypeVar
 
 from pydantic import ValidationError
 
-from outlast.errors import ClusterError, ConfigError
-from outlast.plugins.attached.managers import NO_MANAGER
-from outlast.plugins.attached.platforms import PlatformRequest
-from outlast.plugins.attached.spec import AttachedSpec, as_name
-from outlast.plugins.kubernetes.discovery._container import choose_container
-from outlast.plugins.kubernetes.discovery.logins import choose_login
-from outlast.plugins.kubernetes.discovery.pod_groups import find_group
-from outlast.plugins.kubernetes.discovery.services import choose_service
-from outlast.plugins.kubernetes.discovery.source import parse_source
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.operators.base import DatabaseLogin, Layout, PodGroup
-from outlast.plugins.kubernetes.spec import KubernetesSpec
+from outlast._internal.base.errors import ClusterError, ConfigError
+from outlast._internal.places.attached.managers import NO_MANAGER
+from outlast._internal.places.attached.platforms import PlatformRequest
+from outlast._internal.places.attached.spec import AttachedSpec, as_name
+from outlast._internal.places.kubernetes.discovery.container import choose_container
+from outlast._internal.places.kubernetes.discovery.logins import choose_login
+from outlast._internal.places.kubernetes.discovery.pod_groups import find_group
+from outlast._internal.places.kubernetes.discovery.services import choose_service
+from outlast._internal.places.kubernetes.discovery.source import parse_source
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.operators.base import DatabaseLogin, Layout, PodGroup
+from outlast._internal.places.kubernetes.spec import KubernetesSpec
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.kubernetes.discovery.cluster_file")
 
 _DISCOVERED: Final = (
     "name",

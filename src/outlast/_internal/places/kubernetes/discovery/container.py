@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from outlast.errors import ConfigError
-from outlast.plugins.kubernetes.operators.base import PodGroup
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.places.kubernetes.operators.base import PodGroup
 
 
 def choose_container(group: PodGroup, stated: str | None) -> str:

@@ -10,13 +10,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.plugins.kubernetes.discovery.pod_groups import listed_names
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.operators.base import DatabaseLogin
-from outlast.plugins.kubernetes.variables import content, read_secret, readable
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.places.kubernetes.discovery.pod_groups import listed_names
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.operators.base import DatabaseLogin
+from outlast._internal.places.kubernetes.variables import content, read_secret, readable
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.kubernetes.discovery.logins")
 
 _OTHER_SECRET: Final = (
     "choose another Secret with --secret NAME[/KEY], or pass --secret '' to use PGPASSWORD or PGPASSFILE"

@@ -9,18 +9,18 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.errors import ClusterError
-from outlast.plugins.kubernetes._own_pods import is_own_pod
-from outlast.plugins.kubernetes.discovery.source import KubernetesSource
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError
-from outlast.plugins.kubernetes.operators._percona import Percona
-from outlast.plugins.kubernetes.operators.base import ClusterKind, PodGroup, owner_of
-from outlast.plugins.kubernetes.operators.cloudnative import CloudNativePG
-from outlast.plugins.kubernetes.operators.crunchy import Crunchy
-from outlast.plugins.kubernetes.operators.patroni import PlainPatroni, SelectedPods
-from outlast.plugins.kubernetes.operators.zalando import Zalando
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.variables import readable
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.places.kubernetes.discovery.source import KubernetesSource
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError
+from outlast._internal.places.kubernetes.operators.base import ClusterKind, PodGroup, owner_of
+from outlast._internal.places.kubernetes.operators.cloudnative import CloudNativePG
+from outlast._internal.places.kubernetes.operators.crunchy import Crunchy
+from outlast._internal.places.kubernetes.operators.patroni import PlainPatroni, SelectedPods
+from outlast._internal.places.kubernetes.operators.percona import Percona
+from outlast._internal.places.kubernetes.operators.zalando import Zalando
+from outlast._internal.places.kubernetes.own_pods import is_own_pod
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.variables import readable
 
 KINDS: Final[Sequence[ClusterKind]] = (CloudNativePG(), Percona(), Crunchy(), Zalando(), PlainPatroni())
 """The kinds of cluster, in the order in which they are tried on a pod.

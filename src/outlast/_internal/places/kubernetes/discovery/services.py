@@ -6,14 +6,14 @@ import logging
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from outlast.errors import ConfigError
-from outlast.plugins.kubernetes.discovery.pod_groups import listed_names
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.operators.base import Layout, dig
-from outlast.plugins.kubernetes.operators.patroni import PRIMARY_ROLES
-from outlast.plugins.kubernetes.pod import Pod
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.places.kubernetes.discovery.pod_groups import listed_names
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.operators.base import Layout, dig
+from outlast._internal.places.kubernetes.operators.patroni import PRIMARY_ROLES
+from outlast._internal.places.kubernetes.pod import Pod
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.kubernetes.discovery.services")
 
 Service = Mapping[str, Any]
 

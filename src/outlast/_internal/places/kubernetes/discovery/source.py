@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Final
 from urllib.parse import unquote
 
-from outlast.errors import ConfigError
-from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.places.kubernetes.kubectl import Kubectl
 
 KUBERNETES: Final = "k8s://"
 _NAME: Final = r"[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?"

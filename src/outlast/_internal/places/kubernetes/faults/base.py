@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, cast
 
-from outlast.faults.base import Fault, Mechanism
-from outlast.faults.scope import Scope
-from outlast.systems.base import Cluster
+from outlast._internal.drill.faults.base import Fault, Mechanism
+from outlast._internal.drill.faults.scope import Scope
+from outlast._internal.lab.interfaces.base import Cluster
 
 if TYPE_CHECKING:
-    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+    from outlast._internal.places.kubernetes.cluster import KubernetesCluster
 
 POLL_S: Final = 1.0
 """The seconds between polls. Each poll starts a kubectl process, which takes a tenth of a second of CPU."""

@@ -8,12 +8,12 @@ from collections.abc import AsyncIterator
 from dataclasses import replace
 from typing import Any, Final
 
-from outlast.errors import UnavailableError
-from outlast.hosts.attached.transport import CarriedAgent, MachineAccess
-from outlast.plugins.kubernetes import janitor
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.relay_manifest import RELAY_LABEL, RelayPlan, relay_manifest
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.hosts.attached.transport import CarriedAgent, MachineAccess
+from outlast._internal.places.kubernetes import janitor
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.relay_manifest import RELAY_LABEL, RelayPlan, relay_manifest
 
 _START_TIMEOUT_S: Final = 60
 _JOURNAL: Final = "/dev/shm"

@@ -13,24 +13,24 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
-from outlast.errors import HostError, UnavailableError
-from outlast.faults.base import Effect, End, Injection, Param, flag
-from outlast.faults.targets import resolve
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.net.base import CUT, Rule
-from outlast.net.netlink import NetlinkMessage, encode_batch
-from outlast.net.ruleset import ANY_SERVER, cut_table, silence_table
-from outlast.plugins.kubernetes._faults.base import KubernetesFault, in_kubernetes
-from outlast.plugins.kubernetes.cut_peers import Server, api_endpoints, is_ipv4
-from outlast.plugins.kubernetes.ephemeral import ContainerUse, HeldFault
-from outlast.plugins.kubernetes.operators.base import dig
-from outlast.systems.base import Cluster
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.faults.base import Effect, End, Injection, Param, flag
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.net.base import CUT, Rule
+from outlast._internal.lab.net.netlink import NetlinkMessage, encode_batch
+from outlast._internal.lab.net.ruleset import ANY_SERVER, cut_table, silence_table
+from outlast._internal.places.kubernetes.cut_peers import Server, api_endpoints, is_ipv4
+from outlast._internal.places.kubernetes.ephemeral import ContainerUse, HeldFault
+from outlast._internal.places.kubernetes.faults.base import KubernetesFault, in_kubernetes
+from outlast._internal.places.kubernetes.operators.base import dig
+from outlast._internal.results.history.history import Ending
 
 if TYPE_CHECKING:
-    from outlast.hosts.attached.transport import CarriedAgent
-    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+    from outlast._internal.lab.hosts.attached.transport import CarriedAgent
+    from outlast._internal.places.kubernetes.cluster import KubernetesCluster
 
 _KNOCK_S: Final = 0.5
 _CONTROL_PLANE: Final = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
@@ -75,8 +75,8 @@ class NodeCut(KubernetesFault):
     ) -> Injection:
         """Plan the nftables table. The targets are extended to every database pod on the same Kubernetes node."""
         # Imported lazily, because listing the faults needs neither the discovery code nor a database driver.
-        from outlast.plugins.attached.faults.steps import MachineAction
-        from outlast.plugins.kubernetes._neighbors import check_neighbors
+        from outlast._internal.places.attached.faults.steps import MachineAction
+        from outlast._internal.places.kubernetes.neighbors import check_neighbors
 
         attached = in_kubernetes(cluster)
         pods = await attached.pods()
@@ -224,7 +224,7 @@ async def _agent(cluster: KubernetesCluster, machine: str) -> CarriedAgent:
 
     The helper runs until the current command releases its lock on the cluster.
     """
-    from outlast.plugins.kubernetes._faults.node_agent import (
+    from outlast._internal.places.kubernetes.faults.node_agent import (
         node_agent,  # lazy: listing the faults does not need this module
     )
 

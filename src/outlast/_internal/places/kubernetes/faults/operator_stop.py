@@ -7,15 +7,15 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import ClusterError, HostError
-from outlast.faults.base import Effect, End, Injection
-from outlast.history.documents import JSON
-from outlast.history.history import Ending
-from outlast.plugins.kubernetes import janitor
-from outlast.plugins.kubernetes._faults.base import POLL_S, KubernetesFault, in_kubernetes
-from outlast.plugins.kubernetes._operator import find_operator, operator_pods
-from outlast.systems.base import Cluster
-from outlast.systems.wait import wait_for
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.drill.faults.base import Effect, End, Injection
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.kubernetes import janitor
+from outlast._internal.places.kubernetes.faults.base import POLL_S, KubernetesFault, in_kubernetes
+from outlast._internal.places.kubernetes.operator import find_operator, operator_pods
+from outlast._internal.results.history.history import Ending
 
 _STOP_TIMEOUT_S: Final = 60.0
 _UNDO: Final[dict[str, janitor.Undo]] = {}

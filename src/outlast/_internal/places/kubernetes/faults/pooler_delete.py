@@ -6,17 +6,17 @@ import random
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from outlast.errors import UnavailableError
-from outlast.faults.base import Effect, Injection
-from outlast.history.documents import JSON
-from outlast.plugins.kubernetes._faults.base import KubernetesFault, in_kubernetes
-from outlast.plugins.kubernetes.operators.base import dig, owner_of
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.pod_removal import Victim, delete
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.drill.faults.base import Effect, Injection
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.places.kubernetes.faults.base import KubernetesFault, in_kubernetes
+from outlast._internal.places.kubernetes.operators.base import dig, owner_of
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.pod_removal import Victim, delete
 
 if TYPE_CHECKING:
-    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+    from outlast._internal.places.kubernetes.cluster import KubernetesCluster
 
 
 async def pooler_pods(cluster: KubernetesCluster) -> list[Pod]:

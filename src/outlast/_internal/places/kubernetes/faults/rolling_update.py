@@ -8,16 +8,16 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
-from outlast.errors import UnavailableError
-from outlast.faults.base import Effect, Injection
-from outlast.history.documents import JSON
-from outlast.plugins.kubernetes._faults.base import POLL_S, KubernetesFault, in_kubernetes
-from outlast.plugins.kubernetes._operator import CLUSTERS, unhealthy_reason
-from outlast.plugins.kubernetes.operators.base import dig
-from outlast.systems.base import Cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.drill.faults.base import Effect, Injection
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.places.kubernetes.faults.base import POLL_S, KubernetesFault, in_kubernetes
+from outlast._internal.places.kubernetes.operator import CLUSTERS, unhealthy_reason
+from outlast._internal.places.kubernetes.operators.base import dig
 
 if TYPE_CHECKING:
-    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+    from outlast._internal.places.kubernetes.cluster import KubernetesCluster
 
 SUPERVISED: Final = "primaryUpdateStrategy is supervised, so an update waits for you to switch over"
 _RESTARTED_AT: Final = "kubectl.kubernetes.io/restartedAt"

@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from outlast.plugins.attached.managers import Discovered
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.spec import Operator
+from outlast._internal.places.attached.managers import Discovered
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.spec import Operator
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,13 +7,13 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
 
-from outlast.errors import ClusterError, UnavailableError
-from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
-from outlast.plugins.attached.managers import WantedLeader
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.operators.base import ClusterKind, dig
-from outlast.plugins.kubernetes.operators.patroni import PRIMARY_ROLES
-from outlast.plugins.kubernetes.pod import Pod
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.places.attached.identity import ServerIdentity, WrongTargetError
+from outlast._internal.places.attached.managers import WantedLeader
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.operators.base import ClusterKind, dig
+from outlast._internal.places.kubernetes.operators.patroni import PRIMARY_ROLES
+from outlast._internal.places.kubernetes.pod import Pod
 
 PATCH_ATTEMPTS: Final = 5
 """The maximum number of attempts at a patch. An attempt can conflict with the operator's own writes to the resource."""

@@ -13,15 +13,21 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
 
-from outlast.errors import ClusterError
-from outlast.plugins.attached.managers import Discovered
-from outlast.plugins.attached.sync_mode import SyncPolicy
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError
-from outlast.plugins.kubernetes.operators.base import ClusterKind, DatabaseLogin, Layout, PodGroup, dig
-from outlast.plugins.kubernetes.operators.by_resource import PATCH_ATTEMPTS, ResourceManager
-from outlast.plugins.kubernetes.pod import Pod
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.places.attached.managers import Discovered
+from outlast._internal.places.attached.sync_mode import SyncPolicy
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError
+from outlast._internal.places.kubernetes.operators.base import (
+    ClusterKind,
+    DatabaseLogin,
+    Layout,
+    PodGroup,
+    dig,
+)
+from outlast._internal.places.kubernetes.operators.by_resource import PATCH_ATTEMPTS, ResourceManager
+from outlast._internal.places.kubernetes.pod import Pod
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.kubernetes.operators.cloudnative")
 
 _CLUSTER: Final = "cnpg.io/cluster"
 _ROLE: Final = "cnpg.io/instanceRole"

@@ -13,12 +13,13 @@ import secrets
 from collections.abc import Mapping
 from typing import Any, Final
 
-from outlast.errors import ClusterError, UnavailableError
-from outlast.plugins.attached.managers import MOVE_TIMEOUT_S
-from outlast.plugins.attached.sync_mode import SyncPolicy
-from outlast.plugins.kubernetes import janitor
-from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.operators.base import (
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.attached.managers import MOVE_TIMEOUT_S
+from outlast._internal.places.attached.sync_mode import SyncPolicy
+from outlast._internal.places.kubernetes import janitor
+from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast._internal.places.kubernetes.operators.base import (
     ClusterKind,
     DatabaseLogin,
     Layout,
@@ -26,13 +27,12 @@ from outlast.plugins.kubernetes.operators.base import (
     dig,
     named_port,
 )
-from outlast.plugins.kubernetes.operators.by_resource import PATCH_ATTEMPTS, ResourceManager
-from outlast.plugins.kubernetes.operators.patroni import patroni_settings, stored_settings
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.spec import Operator
-from outlast.systems.wait import wait_for
+from outlast._internal.places.kubernetes.operators.by_resource import PATCH_ATTEMPTS, ResourceManager
+from outlast._internal.places.kubernetes.operators.patroni import patroni_settings, stored_settings
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.spec import Operator
 
-LOG: Final = logging.getLogger(__name__)
+LOG: Final = logging.getLogger("outlast.plugins.kubernetes.operators.crunchy")
 
 PREFIX: Final = "postgres-operator.crunchydata.com"
 TRIGGER: Final = f"{PREFIX}/trigger-switchover"

@@ -13,9 +13,9 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-from outlast.plugins.attached.managers import ATTACHMENTS, Discovered
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.operators.base import (
+from outlast._internal.places.attached.managers import ATTACHMENTS, Discovered
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.operators.base import (
     ClusterKind,
     DatabaseLogin,
     Layout,
@@ -24,8 +24,13 @@ from outlast.plugins.kubernetes.operators.base import (
     named_port,
     owner_of,
 )
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.variables import Variables, read_variables, readable, stated_variables
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.variables import (
+    Variables,
+    read_variables,
+    readable,
+    stated_variables,
+)
 
 PATRONI: Final = "patroni"
 PRIMARY_ROLES: Final = ("primary", "master", "leader")

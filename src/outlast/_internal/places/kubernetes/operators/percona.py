@@ -10,11 +10,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from outlast.errors import ClusterError
-from outlast.plugins.kubernetes.operators.base import dig
-from outlast.plugins.kubernetes.operators.crunchy import Crunchy, CrunchyManager
-from outlast.plugins.kubernetes.operators.patroni import PRIMARY_ROLES
-from outlast.plugins.kubernetes.pod import Pod
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.places.kubernetes.operators.base import dig
+from outlast._internal.places.kubernetes.operators.crunchy import Crunchy, CrunchyManager
+from outlast._internal.places.kubernetes.operators.patroni import PRIMARY_ROLES
+from outlast._internal.places.kubernetes.pod import Pod
 
 GROUP: Final = "pgv2.percona.com"
 OWN_TRIGGER: Final = f"{GROUP}/trigger-switchover"

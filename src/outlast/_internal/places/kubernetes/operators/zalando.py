@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.operators.base import DatabaseLogin, Layout, PodGroup, dig
-from outlast.plugins.kubernetes.operators.patroni import PlainPatroni
-from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.variables import stated_variables
+from outlast._internal.places.kubernetes.kubectl import Kubectl
+from outlast._internal.places.kubernetes.operators.base import DatabaseLogin, Layout, PodGroup, dig
+from outlast._internal.places.kubernetes.operators.patroni import PlainPatroni
+from outlast._internal.places.kubernetes.pod import Pod
+from outlast._internal.places.kubernetes.variables import stated_variables
 
 
 class Zalando(PlainPatroni):

@@ -17,19 +17,19 @@ from typing import ClassVar, Final
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.writes import (
+from outlast._internal.base.units import format_lsn
+from outlast._internal.postgres.workloads.cdc import CDC
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import (
     acks_of,
     final_values,
     no_final_read,
     nothing_acknowledged,
     writes_of,
 )
-from outlast.history.changes import RowDelivered, StreamBroke, StreamDrained, StreamStarted
-from outlast.history.history import History
-from outlast.history.op import I64
-from outlast.plugins.postgres.workloads.cdc import CDC
-from outlast.units import format_lsn
+from outlast._internal.results.history.changes import RowDelivered, StreamBroke, StreamDrained, StreamStarted
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64
 
 _UNUSABLE_SLOT: Final = "55000"
 """The SQLSTATE object_not_in_prerequisite_state.

@@ -2,7 +2,7 @@
 
 It decodes pgoutput itself, and by default remembers the position of the last commit that it received. It runs as:
 
-    python -m outlast.plugins.postgres.workloads.cdc.consumer CONFIG.json
+    python -m outlast._internal.postgres.workloads.cdc.consumer CONFIG.json
 
 Source: PostgreSQL manual, "Logical Replication Message Formats".
 """
@@ -19,16 +19,16 @@ from typing import Final
 import psycopg
 from psycopg import pq
 
-from outlast.history.changes import RowDelivered, StreamDrained
-from outlast.plugins.postgres.workloads.cdc.follower import (
+from outlast._internal.base.units import format_lsn
+from outlast._internal.postgres.workloads.cdc.follower import (
     SILENCE_MAX_S,
     STATUS_EVERY_S,
     CdcFollower,
     Session,
     follow,
 )
-from outlast.plugins.postgres.workloads.cdc.names import PUBLICATION, SLOT
-from outlast.units import format_lsn
+from outlast._internal.postgres.workloads.cdc.names import PUBLICATION, SLOT
+from outlast._internal.results.history.changes import RowDelivered, StreamDrained
 
 _POSTGRES_EPOCH_S: Final = 946_684_800
 _XLOG_HEADER_BYTES: Final = 25

@@ -19,12 +19,18 @@ from typing import Any, Final
 
 import psycopg
 
-from outlast.history._heartbeat import Heartbeat, handle_signals
-from outlast.history.changes import CHANGES_FILE, StreamBroke, StreamEvent, StreamStarted, event_line
-from outlast.plugins.postgres.servers.seed import SUPERUSER
-from outlast.plugins.postgres.workloads.cdc.names import SLOT
-from outlast.units import parse_lsn
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.units import parse_lsn
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.servers.seed import SUPERUSER
+from outlast._internal.postgres.workloads.cdc.names import SLOT
+from outlast._internal.results.history.changes import (
+    CHANGES_FILE,
+    StreamBroke,
+    StreamEvent,
+    StreamStarted,
+    event_line,
+)
+from outlast._internal.results.history.heartbeat import Heartbeat, handle_signals
 
 STATUS_EVERY_S: Final = 0.25
 SILENCE_MAX_S: Final = 15.0

@@ -8,23 +8,23 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final, Protocol, runtime_checkable
 
-from outlast.config import NodeSpec
-from outlast.errors import ClusterError, HarnessError
-from outlast.files import last_lines
-from outlast.history.changes import StreamBroke, StreamStarted, read_changes
-from outlast.hosts.base import Host, Program
-from outlast.plugins.postgres.faults.sql_fault import SqlError, rows
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.servers.settings import text
-from outlast.plugins.postgres.workloads.cdc.follower import THE_SLOT
-from outlast.plugins.postgres.workloads.cdc.names import SLOT
-from outlast.plugins.postgres.workloads.cdc.subscriber_server import SubscriberServer
-from outlast.routes.registry import route
-from outlast.systems.base import Cluster, HasCandidates, Role
-from outlast.systems.wait import wait_for, wait_until_ready
-from outlast.timeout_scaling import scaled
-from outlast.workloads._worker_process import WorkerProcess
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.config import NodeSpec
+from outlast._internal.base.errors import ClusterError, HarnessError
+from outlast._internal.base.files import last_lines
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.worker_process import WorkerProcess
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.interfaces.base import Cluster, HasCandidates, Role
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
+from outlast._internal.lab.routes.registry import route
+from outlast._internal.postgres.faults.sql_fault import SqlError, rows
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.servers.settings import text
+from outlast._internal.postgres.workloads.cdc.follower import THE_SLOT
+from outlast._internal.postgres.workloads.cdc.names import SLOT
+from outlast._internal.postgres.workloads.cdc.subscriber_server import SubscriberServer
+from outlast._internal.results.history.changes import StreamBroke, StreamStarted, read_changes
 
 START_TIMEOUT_S: Final = 20.0
 COPY_TIMEOUT_S: Final = 60.0

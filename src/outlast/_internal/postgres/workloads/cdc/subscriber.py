@@ -4,7 +4,7 @@ PostgreSQL's own apply worker receives the changes, and this program acts as its
 the program disables the subscription, and later points it at the new primary, as "Logical Replication Failover"
 in the manual describes. It records the rows in the subscriber's table in order of arrival. It runs as:
 
-    python -m outlast.plugins.postgres.workloads.cdc.subscriber CONFIG.json
+    python -m outlast._internal.postgres.workloads.cdc.subscriber CONFIG.json
 """
 
 from __future__ import annotations
@@ -19,9 +19,11 @@ import psycopg
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
-from outlast.history.changes import RowDelivered, StreamDrained, StreamEvent
-from outlast.plugins.postgres.servers.seed import SUPERUSER
-from outlast.plugins.postgres.workloads.cdc.follower import (
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.units import format_lsn, parse_lsn
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.postgres.servers.seed import SUPERUSER
+from outlast._internal.postgres.workloads.cdc.follower import (
     SILENCE_MAX_S,
     STATUS_EVERY_S,
     THE_SLOT,
@@ -29,10 +31,8 @@ from outlast.plugins.postgres.workloads.cdc.follower import (
     Session,
     follow,
 )
-from outlast.plugins.postgres.workloads.cdc.names import PUBLICATION, SLOT
-from outlast.timeout_scaling import scaled
-from outlast.units import format_lsn, parse_lsn
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.postgres.workloads.cdc.names import PUBLICATION, SLOT
+from outlast._internal.results.history.changes import RowDelivered, StreamDrained, StreamEvent
 
 SUBSCRIPTION: Final = "outlast_cdc"
 # The id column is not unique, so that a duplicate reaches the checker instead of stopping the apply worker. The

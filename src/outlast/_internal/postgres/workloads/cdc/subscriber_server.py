@@ -6,14 +6,14 @@ import asyncio
 import shutil
 from typing import Final
 
-from outlast.errors import HarnessError
-from outlast.hosts.base import Host
-from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.servers.bootstrap import make_empty_data
-from outlast.plugins.postgres.servers.seed import SUPERUSER
-from outlast.plugins.postgres.servers.server import SOCKET_DIR, PostgresServer, conninfo
-from outlast.systems._supervisor import supervised_task
-from outlast.systems.base import Cluster
+from outlast._internal.base.errors import HarnessError
+from outlast._internal.lab.hosts.base import Host
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.supervisor import supervised_task
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.postgres.servers.bootstrap import make_empty_data
+from outlast._internal.postgres.servers.seed import SUPERUSER
+from outlast._internal.postgres.servers.server import SOCKET_DIR, PostgresServer, conninfo
 
 START_TIMEOUT_S: Final = 30.0
 _PROBE_INTERVAL_S: Final = 1.0

@@ -7,20 +7,20 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final
 
-from outlast.errors import UnavailableError
-from outlast.plugins.postgres.section import POSTGRESQL
-from outlast.plugins.postgres.workloads.append import AppendWorkload
-from outlast.plugins.postgres.workloads.base import SqlWorkload
-from outlast.plugins.postgres.workloads.cdc import CDC
-from outlast.plugins.postgres.workloads.cdc.names import PUBLICATION
-from outlast.plugins.postgres.workloads.cdc.names import SLOT as SLOT
-from outlast.plugins.postgres.workloads.sql import SERVED_BY
-from outlast.workloads.base import Companion, LoadContext
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.parameters import Parameter, small_int
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.drill.workloads.base import Companion, LoadContext
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.drill.workloads.parameters import Parameter, small_int
+from outlast._internal.postgres.section import POSTGRESQL
+from outlast._internal.postgres.workloads.append import AppendWorkload
+from outlast._internal.postgres.workloads.base import SqlWorkload
+from outlast._internal.postgres.workloads.cdc import CDC
+from outlast._internal.postgres.workloads.cdc.names import PUBLICATION
+from outlast._internal.postgres.workloads.cdc.names import SLOT as SLOT
+from outlast._internal.postgres.workloads.sql import SERVED_BY
 
 if TYPE_CHECKING:
-    from outlast.config.cluster import ClusterSpec
+    from outlast._internal.base.config.cluster import ClusterSpec
 
 FAILOVER_SLOTS_MAJOR: Final = 17
 
@@ -31,7 +31,7 @@ class ConsumedWorkload(SqlWorkload):
     def consumer(self, params: Mapping[str, int]) -> str:
         """Return the name of the Python module that runs the consumer."""
         return (
-            f"outlast.plugins.postgres.workloads.cdc.{'subscriber' if params['subscriber'] else 'consumer'}"
+            f"outlast._internal.postgres.workloads.cdc.{'subscriber' if params['subscriber'] else 'consumer'}"
         )
 
     def timeout_refusal(self, name: str, seconds: float | None) -> str:
@@ -41,7 +41,7 @@ class ConsumedWorkload(SqlWorkload):
     def companion(self, context: LoadContext, first: WorkerConfig) -> Companion:
         """Return the functions that start and stop the replication consumer, which runs alongside the writers."""
         # Imported late: workers do not need it.
-        from outlast.plugins.postgres.workloads.cdc.load import CdcLoad
+        from outlast._internal.postgres.workloads.cdc.load import CdcLoad
 
         consumer = CdcLoad(context.cluster, context.host, context.folder)
         return Companion(partial(consumer.start, self.consumer(first.params), first), consumer.stop)
@@ -78,8 +78,10 @@ class CdcWorkload(ConsumedWorkload, AppendWorkload):
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError when the cluster cannot serve the consumer."""
-        from outlast.plugins.postgres.builds.chosen import postgres_of
-        from outlast.systems.registry import is_external  # Imported late: workers do not need these.
+        from outlast._internal.lab.interfaces.registry import (
+            is_external,  # Imported late: workers do not need these.
+        )
+        from outlast._internal.postgres.builds.chosen import postgres_of
 
         if is_external(spec):
             raise UnavailableError(

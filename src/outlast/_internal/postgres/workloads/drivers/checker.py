@@ -16,22 +16,22 @@ from typing import ClassVar, Final
 
 import numpy as np
 
-from outlast.checkers.availability.requests import OnRequests, Requests
-from outlast.checkers.base import Checker, Evidence, Finding, Verdict
-from outlast.checkers.combined import Combined
-from outlast.checkers.durability.writes import (
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import plural
+from outlast._internal.postgres.workloads.drivers.orders import DRIVERS, PREFIX, must_survive
+from outlast._internal.results.checkers.availability.requests import OnRequests, Requests
+from outlast._internal.results.checkers.base import Checker, Evidence, Finding, Verdict
+from outlast._internal.results.checkers.combined import Combined
+from outlast._internal.results.checkers.durability.writes import (
     final_values,
     found_in,
     missing_writes,
     no_final_read,
     nothing_acknowledged,
 )
-from outlast.history.access import with_function
-from outlast.history.history import History
-from outlast.history.op import F64, I64, Mask, Outcome
-from outlast.history.wording import plural
-from outlast.plugins.postgres.workloads.drivers.orders import DRIVERS, PREFIX, must_survive
-from outlast.units import NS_PER_S
+from outlast._internal.results.history.access import with_function
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import F64, I64, Mask, Outcome
 
 READ_ONLY: Final = "25006"
 WRITABLE_GAP_S: Final = 0.5

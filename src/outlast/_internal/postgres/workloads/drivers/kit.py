@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast.extras import pip_install_command
-from outlast.plugins.postgres.workloads.drivers.orders import HARDENED
+from outlast._internal.base.extras import pip_install_command
+from outlast._internal.postgres.workloads.drivers.orders import HARDENED
 
 PROGRAMS: Final = Path(__file__).with_name("programs")
 

@@ -15,18 +15,18 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.config import WorkloadSpec
-from outlast.config.drill import ClientsSpec
-from outlast.errors import ConfigError, UnavailableError
-from outlast.hosts.base import Host, Program
-from outlast.plugins.postgres.clients.program_files import stage_program
-from outlast.plugins.postgres.workloads.drivers.kit import SETUPS, Driver
-from outlast.plugins.postgres.workloads.drivers.orders import OWN, PREFIX
-from outlast.plugins.postgres.workloads.drivers.settings import chosen_setups, named_setups, own_program
-from outlast.plugins.postgres.workloads.drivers.toolchains import Toolchain, build
-from outlast.systems.base import Cluster
-from outlast.timeout_scaling import scaled
-from outlast.workloads.config import WorkerConfig
+from outlast._internal.base.config import WorkloadSpec
+from outlast._internal.base.config.drill import ClientsSpec
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.postgres.clients.program_files import stage_program
+from outlast._internal.postgres.workloads.drivers.kit import SETUPS, Driver
+from outlast._internal.postgres.workloads.drivers.orders import OWN, PREFIX
+from outlast._internal.postgres.workloads.drivers.settings import chosen_setups, named_setups, own_program
+from outlast._internal.postgres.workloads.drivers.toolchains import Toolchain, build
 
 IDS_PER_SETUP: Final = 10**14
 """How many order IDs are reserved for each setup (a database driver with one set of settings).
@@ -39,7 +39,7 @@ CLIENTS_MAX: Final = 4
 
 With more clients, all the setups together could exhaust PostgreSQL's default of 100 connections.
 """
-_LOG: Final = logging.getLogger(__name__)
+_LOG: Final = logging.getLogger("outlast.plugins.postgres.workloads.drivers.load")
 
 
 async def build_for(driver: Driver, host: Host) -> tuple[Toolchain, Path]:

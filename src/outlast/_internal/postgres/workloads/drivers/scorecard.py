@@ -12,12 +12,12 @@ from typing import Any, cast
 from rich.console import Console
 from rich.table import Table
 
-from outlast.checkers.base import Verdict
-from outlast.history.documents import JSON
-from outlast.plugins.postgres.workloads.drivers.checker import Reconnect, Score
-from outlast.report.literal import literal_text
-from outlast.report.run_report import RunReport
-from outlast.report.suite_report import MemberReport
+from outlast._internal.base.documents import JSON
+from outlast._internal.postgres.workloads.drivers.checker import Reconnect, Score
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.report.literal import literal_text
+from outlast._internal.results.report.run_report import RunReport
+from outlast._internal.results.report.suite_report import MemberReport
 
 
 @dataclass(frozen=True, slots=True)

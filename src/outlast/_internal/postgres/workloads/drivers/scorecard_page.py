@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from outlast.plugins.postgres.workloads.drivers.scorecard import scorecard
-from outlast.report.html.page import clock_words, render
-from outlast.report.html.write import write_html
-from outlast.report.suite_report import CodeCheckReport, SkippedReport, SuiteReport
+from outlast._internal.postgres.workloads.drivers.scorecard import scorecard
+from outlast._internal.results.report.html.page import clock_words, render
+from outlast._internal.results.report.html.write import write_html
+from outlast._internal.results.report.suite_report import CodeCheckReport, SkippedReport, SuiteReport
 
 
 def scorecard_page(suite: SuiteReport, snippets: Mapping[str, Mapping[str, str]]) -> str:

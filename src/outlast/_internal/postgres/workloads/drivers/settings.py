@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import ConfigError
-from outlast.plugins.postgres.workloads.drivers.kit import KIT, SETUPS
-from outlast.plugins.postgres.workloads.drivers.orders import DRIVERS, OWN
-from outlast.workloads.parameters import Parameter
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.workloads.parameters import Parameter
+from outlast._internal.postgres.workloads.drivers.kit import KIT, SETUPS
+from outlast._internal.postgres.workloads.drivers.orders import DRIVERS, OWN
 
 ONLY: Final = Parameter("only", "list", None, "drivers or driver configurations to run (default: all)")
 ARGV: Final = Parameter(

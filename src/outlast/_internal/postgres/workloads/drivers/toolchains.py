@@ -23,10 +23,10 @@ from importlib import metadata
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.hosts.state import cache_folder
-from outlast.plugins.postgres.workloads.drivers.kit import PROGRAMS, Driver
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.state import cache_folder
+from outlast._internal.postgres.workloads.drivers.kit import PROGRAMS, Driver
 
 BUILD_TIMEOUT_S: Final = 180.0
 

@@ -12,29 +12,29 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, ClassVar
 
-from outlast.errors import ConfigError, UnavailableError
-from outlast.plugins.postgres.workloads.base import refuse_tls
-from outlast.plugins.postgres.workloads.drivers.orders import DRIVERS
-from outlast.plugins.postgres.workloads.drivers.settings import (
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.drill.workloads.base import LoadContext
+from outlast._internal.drill.workloads.parameters import Parameter
+from outlast._internal.postgres.workloads.base import refuse_tls
+from outlast._internal.postgres.workloads.drivers.orders import DRIVERS
+from outlast._internal.postgres.workloads.drivers.settings import (
     ARGV,
     ONLY,
     chosen_setups,
     named_setups,
     own_program,
 )
-from outlast.plugins.postgres.workloads.program import ProgramWorkload
-from outlast.workloads.base import LoadContext
-from outlast.workloads.parameters import Parameter
+from outlast._internal.postgres.workloads.program import ProgramWorkload
 
 if TYPE_CHECKING:
-    from outlast.checkers.base import Checker
-    from outlast.checkers.definition import Terms
-    from outlast.config import ClusterSpec, WorkloadSpec
-    from outlast.history.history import History
-    from outlast.history.op import Mask
-    from outlast.systems.base import Cluster
-    from outlast.systems.defaults import RenderedSettings
-    from outlast.workloads.config import WorkerConfig
+    from outlast._internal.base.config import ClusterSpec, WorkloadSpec
+    from outlast._internal.drill.workloads.config import WorkerConfig
+    from outlast._internal.lab.interfaces.base import Cluster
+    from outlast._internal.lab.interfaces.defaults import RenderedSettings
+    from outlast._internal.results.checkers.base import Checker
+    from outlast._internal.results.checkers.definition import Terms
+    from outlast._internal.results.history.history import History
+    from outlast._internal.results.history.op import Mask
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +61,9 @@ class DriversWorkload(ProgramWorkload):
         On an attached cluster, a workload must stay in its own schema and within safety limits, and these programs
         would do neither.
         """
-        from outlast.systems.registry import is_external  # Imported late: workers do not need it.
+        from outlast._internal.lab.interfaces.registry import (
+            is_external,  # Imported late: workers do not need it.
+        )
 
         refuse_tls(self, spec)
         if is_external(spec):
@@ -84,7 +86,7 @@ class DriversWorkload(ProgramWorkload):
 
     def lost_writes_checker(self, terms: Terms) -> Checker:
         """Return the checker for lost writes (``acked_lost``). It counts lost orders, each of which is two rows."""
-        from outlast.plugins.postgres.workloads.drivers.checker import (
+        from outlast._internal.postgres.workloads.drivers.checker import (
             LostOrders,  # Imported late: workers do not need it.
         )
 
@@ -92,13 +94,13 @@ class DriversWorkload(ProgramWorkload):
 
     def lost_ops(self, history: History) -> Mask:
         """Return the mask of the operations whose order (a pair of rows) is missing at the end of the run."""
-        from outlast.plugins.postgres.workloads.drivers.checker import missing_orders
+        from outlast._internal.postgres.workloads.drivers.checker import missing_orders
 
         return missing_orders(history)
 
     def checker_on_requests(self, terms: Terms, checker: Checker, add_up: bool) -> Checker:
         """Wrap ``checker`` so that it checks separately each driver configuration that affects the verdict."""
-        from outlast.plugins.postgres.workloads.drivers.checker import EachSetup
+        from outlast._internal.postgres.workloads.drivers.checker import EachSetup
 
         return EachSetup(checker, named_setups(terms.params), add_up)
 
@@ -111,9 +113,9 @@ class DriversWorkload(ProgramWorkload):
     ) -> list[WorkerConfig]:
         """Build the programs, and return one ``WorkerConfig`` for each selected driver configuration that can run."""
         # Imported late: workers do not need it.
-        from outlast.plugins.postgres.clients.own_program import CLIENTS
-        from outlast.plugins.postgres.clients.sql_load import connected
-        from outlast.plugins.postgres.workloads.drivers.load import driver_configs
+        from outlast._internal.postgres.clients.own_program import CLIENTS
+        from outlast._internal.postgres.clients.sql_load import connected
+        from outlast._internal.postgres.workloads.drivers.load import driver_configs
 
         base = replace(connected(context, spec, base), clients=CLIENTS)
         return await driver_configs(context.cluster, spec, base, context.host)

@@ -5,11 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
-from outlast.checkers.definition import CheckDefinition, LimitDefinition, LimitKind, OnDemand, Per, Slowed
+from outlast._internal.results.checkers.definition import (
+    CheckDefinition,
+    LimitDefinition,
+    LimitKind,
+    OnDemand,
+    Per,
+    Slowed,
+)
 
 if TYPE_CHECKING:
-    from outlast.checkers.availability import (
-        _still_works,
+    from outlast._internal.results.checkers.availability import (
         command,
         growth,
         outage,
@@ -20,11 +26,12 @@ if TYPE_CHECKING:
         replay_lag,
         requests,
         steady,
+        still_works,
         success_rate,
         unexpected_errors,
     )
-    from outlast.checkers.base import Checker
-    from outlast.checkers.definition import Terms, WorkloadTraits
+    from outlast._internal.results.checkers.base import Checker
+    from outlast._internal.results.checkers.definition import Terms, WorkloadTraits
 else:
     command, unexpected_errors, growth, outage, priorities, promotions = OnDemand.each(
         __package__, "command unexpected_errors growth outage priorities promotions"
@@ -32,7 +39,7 @@ else:
     quorum, rejoin, replay_lag, requests, success_rate, steady = OnDemand.each(
         __package__, "quorum rejoin replay_lag requests success_rate steady"
     )
-    _still_works = OnDemand(f"{__package__}._still_works")
+    still_works = OnDemand(f"{__package__}.still_works")
 
 _COUNT, _SECONDS, _SHARE = LimitKind.COUNT, LimitKind.SECONDS, LimitKind.SHARE
 _OUTAGE_S: Final = LimitDefinition(
@@ -211,7 +218,7 @@ CHECKS: Final = (
     ),
     CheckDefinition(
         "still_works",
-        lambda _: _still_works.StillWorks(),
+        lambda _: still_works.StillWorks(),
         Per.DRILL,
         LimitDefinition(
             "still_works",

@@ -7,14 +7,14 @@ from typing import ClassVar, Final
 
 import numpy as np
 
-from outlast.checkers._programs.advice import EXITED, advice
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.causes.cause import Cause
-from outlast.checkers.durability.writes import seconds_in
-from outlast.checkers.values import any_of
-from outlast.history.history import History
-from outlast.history.op import I64, Outcome
-from outlast.history.wording import plural
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.checkers.programs.advice import EXITED, advice
+from outlast._internal.results.checkers.values import any_of
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64, Outcome
 
 ENDED: Final = "command-ended"
 _STARTED: Final = "command-started"

@@ -10,13 +10,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from outlast.checkers.base import Evidence, Finding, Verdict, worst
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history._connections import ConnectionAttempt
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.history.wording import seconds_beside
-from outlast.units import NS_PER_S
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import seconds_beside
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict, worst
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.connections import ConnectionAttempt
+from outlast._internal.results.history.history import History
 
 NEW_CONNECTIONS: Final = "new_connections"
 """A key in the ``details`` of the outage check's first piece of evidence.

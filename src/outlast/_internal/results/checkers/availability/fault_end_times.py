@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from outlast.history.history import FaultRecord
+from outlast._internal.results.history.history import FaultRecord
 
 
 def healed_at_real_ends(faults: Sequence[FaultRecord]) -> tuple[FaultRecord, ...]:

@@ -23,11 +23,11 @@ from typing import Final, Literal
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict, worst
-from outlast.checkers.durability.writes import nothing_acknowledged
-from outlast.history.history import TOOL, History, ResourceSample
-from outlast.history.op import Outcome
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict, worst
+from outlast._internal.results.checkers.durability.writes import nothing_acknowledged
+from outlast._internal.results.history.history import TOOL, History, ResourceSample
+from outlast._internal.results.history.op import Outcome
 
 SETTLED_SHARE: Final = 0.5
 """The initial fraction of the run that is warm-up and is excluded from the trend.

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history.history import Ending, History
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.history import Ending, History
 
 HEALED_MEANWHILE: Final = "healed_meanwhile"
 """A key in ``Evidence.details`` that marks an outage which lasted until Outlast healed a fault.

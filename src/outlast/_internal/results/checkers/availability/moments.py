@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.history.access import writes
-from outlast.history.history import FaultRecord, History
-from outlast.history.op import Outcome
+from outlast._internal.results.history.access import writes
+from outlast._internal.results.history.history import FaultRecord, History
+from outlast._internal.results.history.op import Outcome
 
 _SLOW_HEALING_NS: Final = 500_000_000
 

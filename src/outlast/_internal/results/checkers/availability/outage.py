@@ -8,12 +8,14 @@ from typing import ClassVar, Final
 
 import numpy as np
 
-from outlast.checkers.availability._connections import with_new_connections
-from outlast.checkers.availability._healing import noting_healing
-from outlast.checkers.availability._moments import primary_since_ns
-from outlast.checkers.availability._per_fault import judged_per_fault
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.writes import (
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import rounded_seconds, seconds_beside
+from outlast._internal.results.checkers.availability.connections import with_new_connections
+from outlast._internal.results.checkers.availability.healing import noting_healing
+from outlast._internal.results.checkers.availability.moments import primary_since_ns
+from outlast._internal.results.checkers.availability.per_fault import judged_per_fault
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import (
     acks_of,
     durable_acks_of,
     final_values,
@@ -23,10 +25,8 @@ from outlast.checkers.durability.writes import (
     seconds_in,
     writes_of,
 )
-from outlast.history.history import FaultRecord, History, NodeObservation
-from outlast.history.op import ABANDONED, ABORTED, I64, NEVER, NONE, UNSENT, Mask, Outcome
-from outlast.history.wording import rounded_seconds, seconds_beside
-from outlast.units import NS_PER_S
+from outlast._internal.results.history.history import FaultRecord, History, NodeObservation
+from outlast._internal.results.history.op import ABANDONED, ABORTED, I64, NEVER, NONE, UNSENT, Mask, Outcome
 
 _MANAGERS = ("manager", "dcs")
 

@@ -10,10 +10,10 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history.history import History
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.history import History
 
 TAKES_DOWN: Final = frozenset(
     {

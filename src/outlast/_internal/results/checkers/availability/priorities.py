@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import ClassVar
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.history.history import History
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.history.history import History
 
 FRESH_NS = 3 * NS_PER_S
 """The maximum age of a standby's last response when a fault begins. A standby with an older one is not a candidate.

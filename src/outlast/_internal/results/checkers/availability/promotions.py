@@ -6,13 +6,13 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import ClassVar
 
-from outlast.checkers.availability._moments import primary_since_ns
-from outlast.checkers.availability.windows import fault_windows
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.writes import EVIDENCE_MAX, seconds_in
-from outlast.history.history import NO_POSITION, History
-from outlast.history.wording import plural
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.availability.moments import primary_since_ns
+from outlast._internal.results.checkers.availability.windows import fault_windows
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import EVIDENCE_MAX, seconds_in
+from outlast._internal.results.history.history import NO_POSITION, History
 
 
 def _first_seen(history: History) -> dict[tuple[str, int], int]:

@@ -9,8 +9,11 @@ from typing import ClassVar, Final
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.writes import (
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import seconds_beside
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import (
     EVIDENCE_MAX,
     acks_of,
     details_of,
@@ -18,10 +21,7 @@ from outlast.checkers.durability.writes import (
     found_in,
     served,
 )
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.history.wording import seconds_beside
-from outlast.units import NS_PER_S
+from outlast._internal.results.history.history import History
 
 TAKING: Final[Mapping[str, Mapping[str, JSON]]] = {
     "cascading": {},

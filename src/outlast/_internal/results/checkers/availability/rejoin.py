@@ -6,13 +6,19 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
-from outlast.checkers.availability.fault_end_times import healed_at_real_ends
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history.history import NO_POSITION, FaultRecord, History, NodeObservation, excused_nodes
-from outlast.history.op import NEVER
-from outlast.history.wording import seconds_beside
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import seconds_beside
+from outlast._internal.results.checkers.availability.fault_end_times import healed_at_real_ends
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.history import (
+    NO_POSITION,
+    FaultRecord,
+    History,
+    NodeObservation,
+    excused_nodes,
+)
+from outlast._internal.results.history.op import NEVER
 
 WIRES: Final = "net_"
 """The prefix of the names of network faults."""

@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
-from outlast.checkers.availability.windows import recovery_windows
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.writes import EVIDENCE_MAX, seconds_in
-from outlast.history.history import History
-from outlast.history.wording import plural, seconds_beside
+from outlast._internal.base.wording import plural, seconds_beside
+from outlast._internal.results.checkers.availability.windows import recovery_windows
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import EVIDENCE_MAX, seconds_in
+from outlast._internal.results.history.history import History
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,11 +13,11 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.base import Checker, Finding
-from outlast.checkers.durability.writes import missing_writes
-from outlast.history.access import reads, with_function, writes
-from outlast.history.history import History
-from outlast.history.op import ABANDONED, ABORTED, NO_ROW, Mask, Outcome
+from outlast._internal.results.checkers.base import Checker, Finding
+from outlast._internal.results.checkers.durability.writes import missing_writes
+from outlast._internal.results.history.access import reads, with_function, writes
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import ABANDONED, ABORTED, NO_ROW, Mask, Outcome
 
 REQUESTS: Final = "requests"
 """The workload name to pass to a checker that is wrapped in ``OnRequests``."""

@@ -11,12 +11,17 @@ from typing import ClassVar, Final
 
 import numpy as np
 
-from outlast.checkers.availability.windows import Window, fault_windows, outside
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.durability.writes import acks_of, durable_acks_of, nothing_acknowledged, requests_of
-from outlast.history.history import History
-from outlast.history.wording import percent_beside
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import percent_beside
+from outlast._internal.results.checkers.availability.windows import Window, fault_windows, outside
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import (
+    acks_of,
+    durable_acks_of,
+    nothing_acknowledged,
+    requests_of,
+)
+from outlast._internal.results.history.history import History
 
 GRACE_S: Final = 1.0
 """How long after the first acknowledged operation following a fault the measurement resumes, in seconds.

@@ -6,10 +6,15 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.causes.cause import Cause
-from outlast.history._features import ALREADY_BROKEN, STILL_WORKS, FeatureRecord, FeatureState
-from outlast.history.history import History
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.history.features import (
+    ALREADY_BROKEN,
+    STILL_WORKS,
+    FeatureRecord,
+    FeatureState,
+)
+from outlast._internal.results.history.history import History
 
 
 @dataclass(frozen=True, slots=True)

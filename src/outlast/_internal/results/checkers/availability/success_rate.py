@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
-from outlast.checkers.availability.outage import availability
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.durability.writes import acks_of, nothing_acknowledged
-from outlast.history.history import History
-from outlast.history.wording import percent_beside
+from outlast._internal.base.wording import percent_beside
+from outlast._internal.results.checkers.availability.outage import availability
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import acks_of, nothing_acknowledged
+from outlast._internal.results.history.history import History
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,14 +7,18 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.availability.windows import fault_windows, outside
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.writes import EVIDENCE_MAX, nothing_acknowledged, seconds_in
-from outlast.checkers.values import any_of
-from outlast.history.access import without_probes
-from outlast.history.history import History
-from outlast.history.op import UNSENT, Outcome
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.availability.windows import fault_windows, outside
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import (
+    EVIDENCE_MAX,
+    nothing_acknowledged,
+    seconds_in,
+)
+from outlast._internal.results.checkers.values import any_of
+from outlast._internal.results.history.access import without_probes
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import UNSENT, Outcome
 
 CLIENT_GRACE_S: Final = 1.0
 """The seconds after a fault's healing during which client errors are still attributed to the fault.

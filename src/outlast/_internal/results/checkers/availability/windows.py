@@ -6,9 +6,9 @@ from typing import Final
 
 import numpy as np
 
-from outlast.history.history import History
-from outlast.history.op import I64, Mask
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64, Mask
 
 SETTLE_MAX_S: Final = 30.0
 """The longest time by which a fault's window is extended after healing, while the standbys catch up."""

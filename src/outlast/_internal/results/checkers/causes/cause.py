@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.checkers.causes._evidence import QuotedLine as QuotedLine
-from outlast.checkers.causes._evidence import StandbyReason
-from outlast.history.documents import Documented
+from outlast._internal.base.documents import Documented
+from outlast._internal.results.checkers.causes.evidence import QuotedLine as QuotedLine
+from outlast._internal.results.checkers.causes.evidence import StandbyReason
 
 NOT_IDENTIFIED: Final = "cause not identified"
 

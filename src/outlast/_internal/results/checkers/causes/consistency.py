@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from outlast.checkers.base import Finding
-from outlast.checkers.causes._rule_parts import RemedyPart
-from outlast.checkers.causes.diagnosis import Diagnostician
-from outlast.checkers.causes.rules import CauseRule
-from outlast.checkers.causes.symptoms import symptoms_of
-from outlast.checkers.definition import definition_of
-from outlast.history.history import History
+from outlast._internal.results.checkers.base import Finding
+from outlast._internal.results.checkers.causes.diagnosis import Diagnostician
+from outlast._internal.results.checkers.causes.rule_parts import RemedyPart
+from outlast._internal.results.checkers.causes.rules import CauseRule
+from outlast._internal.results.checkers.causes.symptoms import symptoms_of
+from outlast._internal.results.checkers.definition import definition_of
+from outlast._internal.results.history.history import History
 
 
 @dataclass(slots=True)

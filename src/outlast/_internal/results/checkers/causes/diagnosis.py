@@ -13,23 +13,34 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.availability._connections import NEW_CONNECTIONS
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.causes._evidence import StandbyReason
-from outlast.checkers.causes._rule_parts import StandbyRule
-from outlast.checkers.causes._search import FINDING_LOG, TRAIL_NS, LogSearch, quoted_lines
-from outlast.checkers.causes._settings import has_settings, moves_of, remedy_text, risk_text, timer_s
-from outlast.checkers.causes._standbys import are_known, fits_reasons, standby_reasons, with_reasons
-from outlast.checkers.causes.cause import NOT_IDENTIFIED, Cause
-from outlast.checkers.causes.rules import CauseRule, LinePattern
-from outlast.checkers.causes.symptoms import Symptom, symptoms_of
-from outlast.checkers.definition import Slowed, definition_of
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history._features import STILL_WORKS
-from outlast.history._programs import PROGRAM_CAUSES
-from outlast.history.history import History, Said
-from outlast.history.op import NEVER
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.availability.connections import NEW_CONNECTIONS
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.causes.cause import NOT_IDENTIFIED, Cause
+from outlast._internal.results.checkers.causes.evidence import StandbyReason
+from outlast._internal.results.checkers.causes.rule_parts import StandbyRule
+from outlast._internal.results.checkers.causes.rules import CauseRule, LinePattern
+from outlast._internal.results.checkers.causes.search import FINDING_LOG, TRAIL_NS, LogSearch, quoted_lines
+from outlast._internal.results.checkers.causes.settings import (
+    has_settings,
+    moves_of,
+    remedy_text,
+    risk_text,
+    timer_s,
+)
+from outlast._internal.results.checkers.causes.standbys import (
+    are_known,
+    fits_reasons,
+    standby_reasons,
+    with_reasons,
+)
+from outlast._internal.results.checkers.causes.symptoms import Symptom, symptoms_of
+from outlast._internal.results.checkers.definition import Slowed, definition_of
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.features import STILL_WORKS
+from outlast._internal.results.history.history import History, Said
+from outlast._internal.results.history.op import NEVER
+from outlast._internal.results.history.programs import PROGRAM_CAUSES
 
 _ROUNDING_NS: Final = NS_PER_S // 1000
 _SEVERE: Final = re.compile(r"\b(?:ERROR|FATAL|PANIC|CRITICAL|WARN(?:ING)?)\b")

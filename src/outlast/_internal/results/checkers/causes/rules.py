@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import ClassVar, Literal
 
-from outlast.checkers.causes._rule_parts import LinePattern as LinePattern
-from outlast.checkers.causes._rule_parts import RemedyPart, StandbyRule
+from outlast._internal.results.checkers.causes.rule_parts import LinePattern as LinePattern
+from outlast._internal.results.checkers.causes.rule_parts import RemedyPart, StandbyRule
 
 SymptomKind = Literal[
     "outage",

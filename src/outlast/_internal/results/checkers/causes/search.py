@@ -7,12 +7,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.checkers.causes.cause import Cause, QuotedLine
-from outlast.checkers.causes.rules import CauseRule, LinePattern
-from outlast.checkers.causes.symptoms import Symptom
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history.history import History, Said
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.causes.cause import Cause, QuotedLine
+from outlast._internal.results.checkers.causes.rules import CauseRule, LinePattern
+from outlast._internal.results.checkers.causes.symptoms import Symptom
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.history import History, Said
 
 LINES_MAX: Final = 6
 LEAD_NS: Final = 2 * NS_PER_S

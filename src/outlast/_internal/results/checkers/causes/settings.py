@@ -10,8 +10,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.checkers.causes._rule_parts import RemedyPart
-from outlast.history.wording import joined
+from outlast._internal.base.wording import joined
+from outlast._internal.results.checkers.causes.rule_parts import RemedyPart
 
 _UNIT_S: Final = {"": 1, "us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "min": 60, "h": 3600, "d": 86400}
 _AMOUNT: Final = re.compile(rf"(-?\d+(?:\.\d+)?) ?({'|'.join(_UNIT_S)})")

@@ -7,15 +7,15 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.checkers.causes._evidence import StandbyReason
-from outlast.checkers.causes._rule_parts import StandbyRule
-from outlast.checkers.causes._search import LogSearch, quoted_lines
-from outlast.checkers.causes._settings import has_settings
-from outlast.checkers.causes.cause import Cause
-from outlast.checkers.causes.rules import LinePattern
-from outlast.checkers.causes.symptoms import Symptom
-from outlast.history.history import History
-from outlast.history.wording import joined
+from outlast._internal.base.wording import joined
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.checkers.causes.evidence import StandbyReason
+from outlast._internal.results.checkers.causes.rule_parts import StandbyRule
+from outlast._internal.results.checkers.causes.rules import LinePattern
+from outlast._internal.results.checkers.causes.search import LogSearch, quoted_lines
+from outlast._internal.results.checkers.causes.settings import has_settings
+from outlast._internal.results.checkers.causes.symptoms import Symptom
+from outlast._internal.results.history.history import History
 
 DOWN: Final = "down"
 UNKNOWN: Final = "unknown"

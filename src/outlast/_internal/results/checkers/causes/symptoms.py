@@ -10,14 +10,14 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from outlast.checkers.availability._moments import primary_since_ns
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.causes.rules import Fact, SymptomKind
-from outlast.checkers.definition import definition_of
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history.history import History, NodeObservation
-from outlast.history.op import NEVER, Outcome
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.availability.moments import primary_since_ns
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.causes.rules import Fact, SymptomKind
+from outlast._internal.results.checkers.definition import definition_of
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.history import History, NodeObservation
+from outlast._internal.results.history.op import NEVER, Outcome
 
 PROBE_DELAY_NS: Final = 3 * NS_PER_S // 2
 """The time allowed for a probe to notice that a server has stopped responding."""

@@ -4,18 +4,25 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from outlast.checkers.definition import CheckDefinition, LimitDefinition, LimitKind, OnDemand, Slowed
+from outlast._internal.results.checkers.definition import (
+    CheckDefinition,
+    LimitDefinition,
+    LimitKind,
+    OnDemand,
+    Slowed,
+)
 
 if TYPE_CHECKING:
-    from outlast.checkers.consistency import counter, set_full, stale_reads
-    from outlast.checkers.linearizable import check as linearizable
-    from outlast.checkers.logs import log_order
-    from outlast.checkers.transactions import check as transactions
-    from outlast.checkers.transactions import long_fork
+    from outlast._internal.results.checkers.consistency import counter, set_full, stale_reads
+    from outlast._internal.results.checkers.linearizable import check as linearizable
+    from outlast._internal.results.checkers.logs import log_order
+    from outlast._internal.results.checkers.transactions import check as transactions
+    from outlast._internal.results.checkers.transactions import long_fork
 else:
     counter, set_full, stale_reads = OnDemand.each(__package__, "counter set_full stale_reads")
     linearizable, log_order, transactions, long_fork = OnDemand.each(
-        "outlast.checkers", "linearizable.check logs.log_order transactions.check transactions.long_fork"
+        "outlast._internal.results.checkers",
+        "linearizable.check logs.log_order transactions.check transactions.long_fork",
     )
 
 _ORDER: Final = "Did the transactions satisfy the isolation level?"

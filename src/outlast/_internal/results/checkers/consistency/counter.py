@@ -15,13 +15,13 @@ from itertools import accumulate
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.values import acked, attempted, each_key, nothing_to_judge, value_of
-from outlast.errors import HistoryError
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.history.op import I64, Ops, Outcome
-from outlast.history.values import written
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.values import acked, attempted, each_key, nothing_to_judge, value_of
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64, Ops, Outcome
+from outlast._internal.results.history.values import written
 
 _ADDS = ("add", "increment", "inc", "decrement", "dec")
 

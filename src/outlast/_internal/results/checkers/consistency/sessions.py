@@ -13,11 +13,11 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.values import any_of, nothing_to_judge, place_of
-from outlast.errors import HistoryError
-from outlast.history.history import History
-from outlast.history.op import I64, NONE, Ops, Outcome
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.values import any_of, nothing_to_judge, place_of
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64, NONE, Ops, Outcome
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,15 +18,28 @@ from dataclasses import dataclass, field, replace
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.consistency.stale_reads import ADD, staleness, staleness_evidence
-from outlast.checkers.durability.writes import acks_of, final_values, found_in, no_final_read
-from outlast.checkers.values import acked, any_of, attempted, each_key, list_of, nothing_to_judge, value_of
-from outlast.clock import now_ns
-from outlast.history.history import History
-from outlast.history.op import I64, NEVER, Ops, Outcome
-from outlast.history.values import freeze, written
-from outlast.history.wording import plural
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.consistency.stale_reads import ADD, staleness, staleness_evidence
+from outlast._internal.results.checkers.durability.writes import (
+    acks_of,
+    final_values,
+    found_in,
+    no_final_read,
+)
+from outlast._internal.results.checkers.values import (
+    acked,
+    any_of,
+    attempted,
+    each_key,
+    list_of,
+    nothing_to_judge,
+    value_of,
+)
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64, NEVER, Ops, Outcome
+from outlast._internal.results.history.values import freeze, written
 
 _SHOWN = 8
 _WHY = {

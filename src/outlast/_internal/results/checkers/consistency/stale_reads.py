@@ -12,22 +12,22 @@ from typing import ClassVar, Final
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.writes import (
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import plural, rounded_seconds
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import (
     acks_of,
     final_values,
     found_in,
     nothing_acknowledged,
     seconds_in,
 )
-from outlast.checkers.values import list_of
-from outlast.clock import now_ns
-from outlast.history.access import without_probes
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.history.op import Mask, Outcome
-from outlast.history.wording import plural, rounded_seconds
-from outlast.units import NS_PER_S
+from outlast._internal.results.checkers.values import list_of
+from outlast._internal.results.history.access import without_probes
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Mask, Outcome
 
 ADD: Final = "add"
 WITHOUT_FAILOVER: Final = "without_failover"

@@ -6,10 +6,10 @@ import json
 from collections import defaultdict
 from dataclasses import dataclass
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.values import acked, nothing_to_judge, value_of
-from outlast.history.history import History
-from outlast.history.wording import plural
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.values import acked, nothing_to_judge, value_of
+from outlast._internal.results.history.history import History
 
 
 @dataclass(frozen=True, slots=True)

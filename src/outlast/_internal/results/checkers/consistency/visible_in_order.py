@@ -14,12 +14,19 @@ from collections.abc import Hashable
 from dataclasses import dataclass
 from typing import ClassVar
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.values import acked, attempted, each_key, list_of, nothing_to_judge, value_of
-from outlast.errors import HistoryError
-from outlast.history.history import History
-from outlast.history.op import NONE, Ops
-from outlast.history.values import freeze, written
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.values import (
+    acked,
+    attempted,
+    each_key,
+    list_of,
+    nothing_to_judge,
+    value_of,
+)
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import NONE, Ops
+from outlast._internal.results.history.values import freeze, written
 
 _EVIDENCE_MAX = 8
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.durability.writes import nothing_acknowledged
-from outlast.history.history import History
-from outlast.history.op import Outcome
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import nothing_acknowledged
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Outcome
 
 
 @dataclass(frozen=True, slots=True)

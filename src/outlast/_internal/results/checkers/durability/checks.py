@@ -4,15 +4,27 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from outlast.checkers.definition import CheckDefinition, LimitDefinition, LimitKind, OnDemand, Per
+from outlast._internal.results.checkers.definition import (
+    CheckDefinition,
+    LimitDefinition,
+    LimitKind,
+    OnDemand,
+    Per,
+)
 
 if TYPE_CHECKING:
-    from outlast.checkers.availability import requests
-    from outlast.checkers.base import Checker
-    from outlast.checkers.definition import Terms
-    from outlast.checkers.durability import acknowledged, lost_writes, replicas_equal, restorable, split_brain
+    from outlast._internal.results.checkers.availability import requests
+    from outlast._internal.results.checkers.base import Checker
+    from outlast._internal.results.checkers.definition import Terms
+    from outlast._internal.results.checkers.durability import (
+        acknowledged,
+        lost_writes,
+        replicas_equal,
+        restorable,
+        split_brain,
+    )
 else:
-    requests = OnDemand("outlast.checkers.availability.requests")
+    requests = OnDemand("outlast._internal.results.checkers.availability.requests")
     acknowledged, lost_writes, replicas_equal, restorable, split_brain = OnDemand.each(
         __package__, "acknowledged lost_writes replicas_equal restorable split_brain"
     )

@@ -26,10 +26,10 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.durability.writes import found_in
-from outlast.history.access import workload_member
-from outlast.history.history import POWER_LOSS, History, NodeObservation
-from outlast.history.op import I64, Outcome
+from outlast._internal.results.checkers.durability.writes import found_in
+from outlast._internal.results.history.access import workload_member
+from outlast._internal.results.history.history import POWER_LOSS, History, NodeObservation
+from outlast._internal.results.history.op import I64, Outcome
 
 CAUSES: Final = {
     "sync-wait-cancelled": "the wait for a synchronous standby was cancelled, so no standby had confirmed the commit",

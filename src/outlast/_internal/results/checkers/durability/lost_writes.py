@@ -7,10 +7,11 @@ from typing import ClassVar
 
 import numpy as np
 
-from outlast.checkers._terms import losses_by_path
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.lost_cause import CAUSES, LostCause
-from outlast.checkers.durability.writes import (
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.units import format_lsn
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.lost_cause import CAUSES, LostCause
+from outlast._internal.results.checkers.durability.writes import (
     EVIDENCE_MAX,
     acks_of,
     details_of,
@@ -22,12 +23,11 @@ from outlast.checkers.durability.writes import (
     served,
     writes_of,
 )
-from outlast.checkers.values import list_of
-from outlast.history.access import workload_member
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.history.op import I64, NOT_OURS, Mask, Outcome
-from outlast.units import format_lsn
+from outlast._internal.results.checkers.terms import losses_by_path
+from outlast._internal.results.checkers.values import list_of
+from outlast._internal.results.history.access import workload_member
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64, NOT_OURS, Mask, Outcome
 
 
 @dataclass(frozen=True, slots=True)

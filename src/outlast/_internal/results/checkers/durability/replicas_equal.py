@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.writes import no_final_read, nothing_acknowledged
-from outlast.history.history import NO_TABLE, FinalRead, History, NodeContent, excused_nodes
-from outlast.history.op import Outcome
-from outlast.history.wording import joined, plural
-from outlast.units import format_lsn
+from outlast._internal.base.units import format_lsn
+from outlast._internal.base.wording import joined, plural
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import no_final_read, nothing_acknowledged
+from outlast._internal.results.history.history import NO_TABLE, FinalRead, History, NodeContent, excused_nodes
+from outlast._internal.results.history.op import Outcome
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,8 +7,9 @@ from typing import ClassVar
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.writes import (
+from outlast._internal.base.units import format_lsn
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import (
     EVIDENCE_MAX,
     acks_of,
     details_of,
@@ -18,9 +19,8 @@ from outlast.checkers.durability.writes import (
     served,
     writes_of,
 )
-from outlast.history.history import History, RestoredRead
-from outlast.history.op import I64, Outcome
-from outlast.units import format_lsn
+from outlast._internal.results.history.history import History, RestoredRead
+from outlast._internal.results.history.op import I64, Outcome
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,9 +8,10 @@ from typing import ClassVar, Final
 
 import numpy as np
 
-from outlast.checkers._terms import CONCURRENT, split_brain_clause
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.writes import (
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import plural, rounded_seconds
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import (
     EVIDENCE_MAX,
     acks_of,
     details_of,
@@ -18,10 +19,9 @@ from outlast.checkers.durability.writes import (
     served,
     writes_of,
 )
-from outlast.history.history import History
-from outlast.history.op import I64, Mask, Outcome
-from outlast.history.wording import plural, rounded_seconds
-from outlast.units import NS_PER_S
+from outlast._internal.results.checkers.terms import CONCURRENT, split_brain_clause
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64, Mask, Outcome
 
 _PAUSE_NS: Final = 2 * NS_PER_S
 """The longest gap between a node's acknowledgements for which the node still counts as accepting writes."""

@@ -10,12 +10,12 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.history.access import without_probes, workload_member
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.history.op import I64, NONE, Mask, Outcome
-from outlast.units import NS_PER_S, format_lsn
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.units import NS_PER_S, format_lsn
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.history.access import without_probes, workload_member
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64, NONE, Mask, Outcome
 
 EVIDENCE_MAX: Final = 20
 """The maximum number of cases of one kind in a finding's evidence. The anomaly counts include all cases."""

@@ -22,7 +22,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from outlast.checkers.linearizable.intervals import (
+from outlast._internal.results.checkers.linearizable.intervals import (
     NIL,
     UNSAID,
     Decision,
@@ -31,9 +31,9 @@ from outlast.checkers.linearizable.intervals import (
     Violation,
     intervals,
 )
-from outlast.checkers.linearizable.models import Model
-from outlast.checkers.linearizable.zones import judge_zones
-from outlast.history.op import NEVER, Ops
+from outlast._internal.results.checkers.linearizable.models import Model
+from outlast._internal.results.checkers.linearizable.zones import judge_zones
+from outlast._internal.results.history.op import NEVER, Ops
 
 _TEST: Final = "comparing the order of appends across reads"
 _WAYS_MAX: Final = 16

@@ -20,12 +20,12 @@ from typing import Any
 
 import numpy as np
 
-from outlast.checkers.linearizable.intervals import Decision, Violation
-from outlast.checkers.linearizable.models import UNKNOWN, Model, decode
-from outlast.checkers.values import each_key
-from outlast.errors import HistoryError
-from outlast.history.op import I64, NEVER, NONE, Ops, Outcome
-from outlast.history.values import written
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.checkers.linearizable.intervals import Decision, Violation
+from outlast._internal.results.checkers.linearizable.models import UNKNOWN, Model, decode
+from outlast._internal.results.checkers.values import each_key
+from outlast._internal.results.history.op import I64, NEVER, NONE, Ops, Outcome
+from outlast._internal.results.history.values import written
 
 _TEST = "ordering the sets that were read"
 

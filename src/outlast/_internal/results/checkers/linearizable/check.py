@@ -19,25 +19,25 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.linearizable.explain import explain, explain_answers
-from outlast.checkers.linearizable.intervals import Decision
-from outlast.checkers.linearizable.models import MODELS, Model
-from outlast.checkers.linearizable.pairs import search_pairs
-from outlast.checkers.linearizable.polynomial import decide
-from outlast.checkers.linearizable.prepare import (
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.gc_pause import pause_gc
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.linearizable.explain import explain, explain_answers
+from outlast._internal.results.checkers.linearizable.intervals import Decision
+from outlast._internal.results.checkers.linearizable.models import MODELS, Model
+from outlast._internal.results.checkers.linearizable.pairs import search_pairs
+from outlast._internal.results.checkers.linearizable.polynomial import decide
+from outlast._internal.results.checkers.linearizable.prepare import (
     ObjectHistory,
     Rival,
     UnknownFunctionError,
     object_histories,
     refuse_unknown_functions,
 )
-from outlast.checkers.linearizable.sat import solve
-from outlast.gc_pause import pause_gc
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.history.op import NEVER, NONE, Ops, Outcome
-from outlast.history.wording import plural
+from outlast._internal.results.checkers.linearizable.sat import solve
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import NEVER, NONE, Ops, Outcome
 
 _SLICE_STEPS = 20_000
 """The number of search steps between checks of the deadline and of memory use. They take about 60 ms."""

@@ -10,8 +10,15 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from outlast.checkers.linearizable.intervals import NIL, Intervals, Violation, functions, twice, unheard_of
-from outlast.history.op import I64, Mask, Ops
+from outlast._internal.results.checkers.linearizable.intervals import (
+    NIL,
+    Intervals,
+    Violation,
+    functions,
+    twice,
+    unheard_of,
+)
+from outlast._internal.results.history.op import I64, Mask, Ops
 
 
 @dataclass(frozen=True, slots=True)

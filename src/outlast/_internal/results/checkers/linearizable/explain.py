@@ -5,14 +5,14 @@ from __future__ import annotations
 import bisect
 import time
 
-from outlast.checkers.base import Evidence
-from outlast.checkers.linearizable.models import UNKNOWN, Call
-from outlast.checkers.linearizable.prepare import ObjectHistory, crashed_classes
-from outlast.checkers.linearizable.search import OPEN, Search
-from outlast.checkers.values import place_of
-from outlast.history.op import Ops
-from outlast.history.values import written
-from outlast.history.wording import plural
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.base import Evidence
+from outlast._internal.results.checkers.linearizable.models import UNKNOWN, Call
+from outlast._internal.results.checkers.linearizable.prepare import ObjectHistory, crashed_classes
+from outlast._internal.results.checkers.linearizable.search import OPEN, Search
+from outlast._internal.results.checkers.values import place_of
+from outlast._internal.results.history.op import Ops
+from outlast._internal.results.history.values import written
 
 _SHOWN_OPS = 8
 _PREFIX_STEPS = 100_000

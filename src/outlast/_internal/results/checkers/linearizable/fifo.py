@@ -21,10 +21,10 @@ from __future__ import annotations
 
 import numpy as np
 
-from outlast.checkers.linearizable.element_lifetimes import Stays, next_free
-from outlast.checkers.linearizable.intervals import Decision, Violation, intervals
-from outlast.checkers.linearizable.models import Model
-from outlast.history.op import I64, Mask, Ops
+from outlast._internal.results.checkers.linearizable.element_lifetimes import Stays, next_free
+from outlast._internal.results.checkers.linearizable.intervals import Decision, Violation, intervals
+from outlast._internal.results.checkers.linearizable.models import Model
+from outlast._internal.results.history.op import I64, Mask, Ops
 
 _TEST = "ordering the uniquely enqueued elements"
 

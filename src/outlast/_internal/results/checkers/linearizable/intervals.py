@@ -14,10 +14,10 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.linearizable.models import UNKNOWN, Model, decode
-from outlast.checkers.values import any_of
-from outlast.history.op import I64, NONE, Mask, Ops, Outcome
-from outlast.history.values import written
+from outlast._internal.results.checkers.linearizable.models import UNKNOWN, Model, decode
+from outlast._internal.results.checkers.values import any_of
+from outlast._internal.results.history.op import I64, NONE, Mask, Ops, Outcome
+from outlast._internal.results.history.values import written
 
 UNSAID: Final = -1
 """The code for a value that the client did not receive."""

@@ -27,10 +27,10 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.linearizable.element_lifetimes import Stays, next_free
-from outlast.checkers.linearizable.intervals import Decision, Violation, intervals
-from outlast.checkers.linearizable.models import Model
-from outlast.history.op import I64, Ops
+from outlast._internal.results.checkers.linearizable.element_lifetimes import Stays, next_free
+from outlast._internal.results.checkers.linearizable.intervals import Decision, Violation, intervals
+from outlast._internal.results.checkers.linearizable.models import Model
+from outlast._internal.results.history.op import I64, Ops
 
 _TEST: Final = "ordering the uniquely pushed elements"
 _WORK_MAX: Final = 300_000_000

@@ -20,7 +20,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, Final
 
-from outlast.history.values import Atom, freeze, map_key, written
+from outlast._internal.results.history.values import Atom, freeze, map_key, written
 
 State = Hashable
 Next = tuple[State] | None

@@ -17,9 +17,9 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator
 from typing import Final, NamedTuple
 
-from outlast.checkers.linearizable.models import UNKNOWN
-from outlast.checkers.linearizable.prepare import ObjectHistory, Rival, Span
-from outlast.checkers.linearizable.search import OPEN
+from outlast._internal.results.checkers.linearizable.models import UNKNOWN
+from outlast._internal.results.checkers.linearizable.prepare import ObjectHistory, Rival, Span
+from outlast._internal.results.checkers.linearizable.search import OPEN
 
 _SLICE: Final = 10_000
 _CONFIGURATION_BYTES: Final = 600

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from outlast.checkers.linearizable.appends import appends
-from outlast.checkers.linearizable.chain import chain
-from outlast.checkers.linearizable.fifo import fifo
-from outlast.checkers.linearizable.intervals import Decision
-from outlast.checkers.linearizable.lifo import lifo
-from outlast.checkers.linearizable.models import MODELS, Model
-from outlast.checkers.linearizable.zones import zones
-from outlast.history.op import Ops, Outcome
+from outlast._internal.results.checkers.linearizable.appends import appends
+from outlast._internal.results.checkers.linearizable.chain import chain
+from outlast._internal.results.checkers.linearizable.fifo import fifo
+from outlast._internal.results.checkers.linearizable.intervals import Decision
+from outlast._internal.results.checkers.linearizable.lifo import lifo
+from outlast._internal.results.checkers.linearizable.models import MODELS, Model
+from outlast._internal.results.checkers.linearizable.zones import zones
+from outlast._internal.results.history.op import Ops, Outcome
 
 TESTS: Final[dict[str, Callable[[Model, Ops], Decision]]] = {
     "register": zones,

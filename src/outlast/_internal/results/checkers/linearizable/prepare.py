@@ -15,11 +15,17 @@ from typing import Any, Final, NamedTuple
 
 import numpy as np
 
-from outlast.checkers.linearizable.models import UNKNOWN, Call, Model, decode, is_miss
-from outlast.checkers.linearizable.search import ILLEGAL, OPEN, Crashed, Search, TransitionRow
-from outlast.errors import HistoryError
-from outlast.history.op import I64, NONE, Mask, Ops, Outcome
-from outlast.history.values import Atom, freeze
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.checkers.linearizable.models import UNKNOWN, Call, Model, decode, is_miss
+from outlast._internal.results.checkers.linearizable.search import (
+    ILLEGAL,
+    OPEN,
+    Crashed,
+    Search,
+    TransitionRow,
+)
+from outlast._internal.results.history.op import I64, NONE, Mask, Ops, Outcome
+from outlast._internal.results.history.values import Atom, freeze
 
 UNOBSERVED: Final = Atom("a value that is never read")
 """The placeholder for a value that an unacknowledged write wrote and that no operation observed.

@@ -19,10 +19,10 @@ from collections.abc import Hashable, Iterator
 from itertools import accumulate, combinations, count, islice
 from typing import Any, Final
 
-from outlast.checkers.linearizable.models import UNKNOWN, WRITES, Call, Model, is_miss
-from outlast.checkers.linearizable.prepare import ObjectHistory, Rival, Span
-from outlast.checkers.linearizable.search import OPEN
-from outlast.extras import missing
+from outlast._internal.base.extras import missing
+from outlast._internal.results.checkers.linearizable.models import UNKNOWN, WRITES, Call, Model, is_miss
+from outlast._internal.results.checkers.linearizable.prepare import ObjectHistory, Rival, Span
+from outlast._internal.results.checkers.linearizable.search import OPEN
 
 _TRUE: Final = 1
 _SLICE_CLAUSES: Final = 400_000

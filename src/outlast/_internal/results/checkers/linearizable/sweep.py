@@ -22,8 +22,8 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
-from outlast.checkers.linearizable.intervals import Intervals, chains
-from outlast.history.op import I64, U8, Mask
+from outlast._internal.results.checkers.linearizable.intervals import Intervals, chains
+from outlast._internal.results.history.op import I64, U8, Mask
 
 _OPEN_MAX: Final = 512
 """The maximum number of concurrent operations, including writes with an unknown outcome.

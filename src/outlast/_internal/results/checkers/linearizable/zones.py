@@ -19,7 +19,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from outlast.checkers.linearizable.intervals import (
+from outlast._internal.results.checkers.linearizable.intervals import (
     Decision,
     Intervals,
     Violation,
@@ -28,9 +28,9 @@ from outlast.checkers.linearizable.intervals import (
     twice,
     unheard_of,
 )
-from outlast.checkers.linearizable.models import Model
-from outlast.checkers.linearizable.sweep import sweep
-from outlast.history.op import I64, Mask, Ops
+from outlast._internal.results.checkers.linearizable.models import Model
+from outlast._internal.results.checkers.linearizable.sweep import sweep
+from outlast._internal.results.history.op import I64, Mask, Ops
 
 SWEPT_OPS = 200
 """The number of operations that a register needs before the fast heuristic ``sweep`` is tried on it.

@@ -23,14 +23,14 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Any, ClassVar, Final
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.logs.kafka_order import reads_from_the_future
-from outlast.checkers.values import nothing_to_judge, value_of
-from outlast.errors import HistoryError
-from outlast.history.formats.jepsen_events import REBALANCED
-from outlast.history.history import History
-from outlast.history.op import Ops, Outcome
-from outlast.history.values import freeze, map_key, written
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.logs.kafka_order import reads_from_the_future
+from outlast._internal.results.checkers.values import nothing_to_judge, value_of
+from outlast._internal.results.history.formats.jepsen_events import REBALANCED
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Ops, Outcome
+from outlast._internal.results.history.values import freeze, map_key, written
 
 FUNCTIONS: Final = frozenset({"send", "poll"})
 _OF_TRANSACTIONS: Final = frozenset({"send", "poll", "txn"})

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
-from outlast.history.op import NEVER, Ops
+from outlast._internal.results.history.op import NEVER, Ops
 
 
 def reads_from_the_future(

@@ -21,12 +21,19 @@ from itertools import pairwise
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.values import acked, attempted, each_key, list_of, nothing_to_judge, value_of
-from outlast.history.history import History
-from outlast.history.op import I64, NEVER, Ops, Outcome
-from outlast.history.values import freeze, written
-from outlast.history.wording import plural
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.values import (
+    acked,
+    attempted,
+    each_key,
+    list_of,
+    nothing_to_judge,
+    value_of,
+)
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64, NEVER, Ops, Outcome
+from outlast._internal.results.history.values import freeze, written
 
 
 @dataclass(frozen=True, slots=True)

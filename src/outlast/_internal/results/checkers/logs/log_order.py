@@ -7,17 +7,17 @@ from typing import ClassVar, Final
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.durability.writes import (
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.durability.writes import (
     EVIDENCE_MAX,
     acks_of,
     no_final_read,
     nothing_acknowledged,
     seconds_in,
 )
-from outlast.history.history import FinalRead, History
-from outlast.history.op import I64, NEVER
-from outlast.history.wording import plural
+from outlast._internal.results.history.history import FinalRead, History
+from outlast._internal.results.history.op import I64, NEVER
 
 _OFFSETS: Final = "/offsets"
 

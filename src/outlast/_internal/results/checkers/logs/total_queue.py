@@ -21,12 +21,12 @@ from heapq import heappop, heappush
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.values import any_of, each_key, list_of, nothing_to_judge, value_of
-from outlast.gc_pause import pause_gc
-from outlast.history.history import History
-from outlast.history.op import I64, NEVER, Ops, Outcome
-from outlast.history.values import freeze, written
+from outlast._internal.base.gc_pause import pause_gc
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.values import any_of, each_key, list_of, nothing_to_judge, value_of
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64, NEVER, Ops, Outcome
+from outlast._internal.results.history.values import freeze, written
 
 _SHOWN = 8
 

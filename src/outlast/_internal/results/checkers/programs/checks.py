@@ -5,16 +5,16 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from outlast.checkers.availability.checks import CHECKS as AVAILABILITY
-from outlast.checkers.definition import CheckDefinition, OnDemand
-from outlast.checkers.durability.checks import CHECKS as DURABILITY
+from outlast._internal.results.checkers.availability.checks import CHECKS as AVAILABILITY
+from outlast._internal.results.checkers.definition import CheckDefinition, OnDemand
+from outlast._internal.results.checkers.durability.checks import CHECKS as DURABILITY
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from outlast.checkers._programs import http_downtime, losses
-    from outlast.checkers.base import Checker
-    from outlast.checkers.definition import Terms
+    from outlast._internal.results.checkers.base import Checker
+    from outlast._internal.results.checkers.definition import Terms
+    from outlast._internal.results.checkers.programs import http_downtime, losses
 else:
     http_downtime, losses = OnDemand.each(__package__, "http_downtime losses")
 

@@ -7,15 +7,15 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
-from outlast.checkers._programs.advice import advice
-from outlast.checkers._programs.steady_state import repeated_errors
-from outlast.checkers.causes.cause import Cause
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history._programs import ProgramRecord
-from outlast.history._steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait
-from outlast.history.history import History
-from outlast.history.wording import joined, plural, rounded_seconds
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import joined, plural, rounded_seconds
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.checkers.programs.advice import advice
+from outlast._internal.results.checkers.programs.steady_state import repeated_errors
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.programs import ProgramRecord
+from outlast._internal.results.history.steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait
 
 _READ_ONLY: Final = re.compile(r"cannot execute \w.* (in a read-only transaction|during recovery)")
 _PREPOSITIONS: Final = {"insert": "inserts into", "update": "updates of", "delete": "deletes from"}

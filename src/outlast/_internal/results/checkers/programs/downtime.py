@@ -9,28 +9,32 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from outlast.checkers._programs.diagnosis import described_part, described_waits, downtime_cause
-from outlast.checkers._programs.losses import listed, with_headline
-from outlast.checkers._programs.requests import record_of
-from outlast.checkers._programs.steady_state import (
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import rounded_seconds, seconds_beside
+from outlast._internal.results.checkers.availability.command import ENDED
+from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict, worst
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.checkers.durability.writes import acks_of, durable_acks_of, seconds_in
+from outlast._internal.results.checkers.programs.diagnosis import (
+    described_part,
+    described_waits,
+    downtime_cause,
+)
+from outlast._internal.results.checkers.programs.losses import listed, with_headline
+from outlast._internal.results.checkers.programs.requests import record_of
+from outlast._internal.results.checkers.programs.steady_state import (
     MARGIN_NS,
     late_parts,
     repeated_errors,
     rhythm_of,
     stuck_connections,
 )
-from outlast.checkers.availability.command import ENDED
-from outlast.checkers.availability.outage import Outage
-from outlast.checkers.base import Evidence, Finding, Verdict, worst
-from outlast.checkers.causes.cause import Cause
-from outlast.checkers.durability.writes import acks_of, durable_acks_of, seconds_in
-from outlast.history._programs import ProgramRecord, commit_function
-from outlast.history._steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.history.op import I64, NEVER, NONE, Mask, Outcome
-from outlast.history.wording import rounded_seconds, seconds_beside
-from outlast.units import NS_PER_S
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64, NEVER, NONE, Mask, Outcome
+from outlast._internal.results.history.programs import ProgramRecord, commit_function
+from outlast._internal.results.history.steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait
 
 RECOVERY: Final = "program_recovery"
 RECOVERED_AFTER: Final = "recovered_after_cluster_s"

@@ -7,11 +7,13 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers._programs.downtime import ProgramOutage
-from outlast.checkers._programs.requests import record_of
-from outlast.checkers.availability.outage import availability
-from outlast.checkers.base import Finding, Verdict, worst
-from outlast.history._http import (
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.availability.outage import availability
+from outlast._internal.results.checkers.base import Finding, Verdict, worst
+from outlast._internal.results.checkers.programs.downtime import ProgramOutage
+from outlast._internal.results.checkers.programs.requests import record_of
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.http import (
     STREAK_MIN,
     RequestCounts,
     finished,
@@ -20,10 +22,8 @@ from outlast.history._http import (
     requests_to,
     streaks,
 )
-from outlast.history._programs import HEADLINE, commit_function
-from outlast.history.history import History
-from outlast.history.op import I64, NEVER, NONE, Mask, Outcome
-from outlast.units import NS_PER_S
+from outlast._internal.results.history.op import I64, NEVER, NONE, Mask, Outcome
+from outlast._internal.results.history.programs import HEADLINE, commit_function
 
 _LUCK_FACTOR: Final = 3
 """The safety factor for telling a real change in a URL's behaviour from chance. It is used in two tests.

@@ -9,17 +9,23 @@ from typing import ClassVar, Final
 
 import numpy as np
 
-from outlast.checkers._programs.diagnosis import cause_in_program, released_lock
-from outlast.checkers._programs.requests import record_of
-from outlast.checkers.base import Evidence, Finding, Verdict, worst
-from outlast.checkers.causes.cause import Cause
-from outlast.checkers.durability.lost_cause import LostCause
-from outlast.checkers.durability.lost_writes import LostWrites
-from outlast.checkers.durability.split_brain import SplitBrain
-from outlast.checkers.durability.writes import acks_of, durable_acks_of, no_final_read
-from outlast.history._programs import HEADLINE, UNCERTAIN, IdComparison, ProgramRecord, commit_function
-from outlast.history.history import History
-from outlast.history.wording import joined, plural
+from outlast._internal.base.wording import joined, plural
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict, worst
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.checkers.durability.lost_cause import LostCause
+from outlast._internal.results.checkers.durability.lost_writes import LostWrites
+from outlast._internal.results.checkers.durability.split_brain import SplitBrain
+from outlast._internal.results.checkers.durability.writes import acks_of, durable_acks_of, no_final_read
+from outlast._internal.results.checkers.programs.diagnosis import cause_in_program, released_lock
+from outlast._internal.results.checkers.programs.requests import record_of
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.programs import (
+    HEADLINE,
+    UNCERTAIN,
+    IdComparison,
+    ProgramRecord,
+    commit_function,
+)
 
 _TABLES_MAX: Final = 5
 _SKIPS_STANDBY: Final = Cause(

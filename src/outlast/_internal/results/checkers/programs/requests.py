@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from outlast.checkers.availability.requests import OnRequests, Requests
-from outlast.checkers.base import Checker, Finding, Verdict
-from outlast.checkers.definition import Slowed, definition_of
-from outlast.history._programs import ProgramRecord, commit_function
-from outlast.history.history import History
+from outlast._internal.results.checkers.availability.requests import OnRequests, Requests
+from outlast._internal.results.checkers.base import Checker, Finding, Verdict
+from outlast._internal.results.checkers.definition import Slowed, definition_of
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.programs import ProgramRecord, commit_function
 
 
 def record_of(history: History, workload: str) -> ProgramRecord:

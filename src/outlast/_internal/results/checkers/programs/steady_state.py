@@ -16,11 +16,11 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from outlast.checkers.durability.writes import durable_acks_of
-from outlast.history._programs import ProgramRecord, commit_function
-from outlast.history._steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait
-from outlast.history.history import FaultRecord, History
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.durability.writes import durable_acks_of
+from outlast._internal.results.history.history import FaultRecord, History
+from outlast._internal.results.history.programs import ProgramRecord, commit_function
+from outlast._internal.results.history.steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait
 
 MARGIN_NS: Final = 3 * NS_PER_S
 """The grace period for an activity of the program: it is not late if it resumes this soon after it was due."""

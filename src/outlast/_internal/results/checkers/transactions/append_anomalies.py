@@ -26,12 +26,12 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from outlast.checkers.base import Evidence
-from outlast.checkers.transactions.list_append import AppendHistory
-from outlast.checkers.transactions.observed import Anomalies, case, show, show_list
-from outlast.checkers.transactions.versions import ELSEWHERE, INITIAL, NOBODY
-from outlast.history.op import I64, Mask, Outcome
-from outlast.history.txn import Txns
+from outlast._internal.results.checkers.base import Evidence
+from outlast._internal.results.checkers.transactions.list_append import AppendHistory
+from outlast._internal.results.checkers.transactions.observed import Anomalies, case, show, show_list
+from outlast._internal.results.checkers.transactions.versions import ELSEWHERE, INITIAL, NOBODY
+from outlast._internal.results.history.op import I64, Mask, Outcome
+from outlast._internal.results.history.txn import Txns
 
 
 def find_direct(history: AppendHistory) -> Anomalies:

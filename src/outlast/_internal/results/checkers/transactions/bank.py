@@ -9,11 +9,11 @@ from decimal import Decimal
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.values import acked, each_key, nothing_to_judge, value_of
-from outlast.errors import HistoryError
-from outlast.history.history import History
-from outlast.history.op import Ops
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.values import acked, each_key, nothing_to_judge, value_of
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Ops
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,9 +16,13 @@ from itertools import product
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.transactions.append_anomalies import find_direct
-from outlast.checkers.transactions.consistency import (
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.extras import require
+from outlast._internal.base.gc_pause import pause_gc
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.transactions.append_anomalies import find_direct
+from outlast._internal.results.checkers.transactions.consistency import (
     BY_SIGHT,
     CYCLES,
     INFERRED,
@@ -29,8 +33,8 @@ from outlast.checkers.transactions.consistency import (
     ruled_out,
     strongest,
 )
-from outlast.checkers.transactions.cycles import Cycles, CycleWitness, find_cycles
-from outlast.checkers.transactions.graph import (
+from outlast._internal.results.checkers.transactions.cycles import Cycles, CycleWitness, find_cycles
+from outlast._internal.results.checkers.transactions.graph import (
     KIND_NAMES,
     PROCESS,
     REALTIME,
@@ -40,21 +44,17 @@ from outlast.checkers.transactions.graph import (
     add_process_order,
     add_real_time,
 )
-from outlast.checkers.transactions.list_append import AppendHistory
-from outlast.checkers.transactions.observed import CASES_SHOWN, Anomalies, Explainer, show
-from outlast.checkers.transactions.open_order import OpenOrder
-from outlast.checkers.transactions.rw_register import RegisterHistory
-from outlast.checkers.transactions.version_order_check import search_order
-from outlast.checkers.transactions.version_search import INITIAL
-from outlast.checkers.transactions.visibility import check_visibility
-from outlast.checkers.values import place_of
-from outlast.extras import require
-from outlast.gc_pause import pause_gc
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.history.op import Ops, Outcome
-from outlast.history.txn import Txns, transactions
-from outlast.history.wording import plural
+from outlast._internal.results.checkers.transactions.list_append import AppendHistory
+from outlast._internal.results.checkers.transactions.observed import CASES_SHOWN, Anomalies, Explainer, show
+from outlast._internal.results.checkers.transactions.open_order import OpenOrder
+from outlast._internal.results.checkers.transactions.rw_register import RegisterHistory
+from outlast._internal.results.checkers.transactions.version_order_check import search_order
+from outlast._internal.results.checkers.transactions.version_search import INITIAL
+from outlast._internal.results.checkers.transactions.visibility import check_visibility
+from outlast._internal.results.checkers.values import place_of
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import Ops, Outcome
+from outlast._internal.results.history.txn import Txns, transactions
 
 _ORDER = {
     name: place

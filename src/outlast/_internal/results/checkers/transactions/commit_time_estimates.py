@@ -18,9 +18,9 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.transactions.open_order import OpenOrder
-from outlast.checkers.transactions.version_search import INITIAL
-from outlast.history.op import I64, Mask, Outcome
+from outlast._internal.results.checkers.transactions.open_order import OpenOrder
+from outlast._internal.results.checkers.transactions.version_search import INITIAL
+from outlast._internal.results.history.op import I64, Mask, Outcome
 
 _STEPS: Final = 1 << 12
 """The resolution of the time estimates: the number of ticks between two consecutive events of a history."""

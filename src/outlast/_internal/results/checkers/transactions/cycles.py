@@ -20,8 +20,9 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from outlast.checkers.transactions.consistency import VARIANTS, implied_by
-from outlast.checkers.transactions.graph import (
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.transactions.consistency import VARIANTS, implied_by
+from outlast._internal.results.checkers.transactions.graph import (
     PROCESS,
     REALTIME,
     RW,
@@ -33,8 +34,7 @@ from outlast.checkers.transactions.graph import (
     components,
     cyclic_part,
 )
-from outlast.history.op import I64, Mask
-from outlast.history.wording import plural
+from outlast._internal.results.history.op import I64, Mask
 
 _SEARCH_NODES = 400_000
 """The total number of nodes that the searches for one kind of cycle in one component may visit."""

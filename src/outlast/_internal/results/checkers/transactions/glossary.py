@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.checkers.transactions.consistency import split_variant
+from outlast._internal.results.checkers.transactions.consistency import split_variant
 
 ANOMALIES: Final = {
     "G0": "write cycle: two transactions wrote two keys in opposite orders",

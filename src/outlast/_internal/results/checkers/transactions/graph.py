@@ -14,9 +14,9 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
-from outlast.checkers.transactions.consistency import VARIANTS
-from outlast.history.op import I64, Outcome
-from outlast.history.txn import Txns
+from outlast._internal.results.checkers.transactions.consistency import VARIANTS
+from outlast._internal.results.history.op import I64, Outcome
+from outlast._internal.results.history.txn import Txns
 
 WW: Final = 1
 """The edge kind for write-write: the later transaction overwrote what the earlier one wrote."""

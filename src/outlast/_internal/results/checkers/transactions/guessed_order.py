@@ -29,11 +29,17 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from outlast.checkers.transactions.commit_time_estimates import Accesses, last_instants
-from outlast.checkers.transactions.graph import WR, GraphBuilder, add_process_order, add_real_time, components
-from outlast.checkers.transactions.open_order import OpenOrder
-from outlast.clock import now_ns
-from outlast.history.op import I64, Mask, Outcome
+from outlast._internal.base.clock import now_ns
+from outlast._internal.results.checkers.transactions.commit_time_estimates import Accesses, last_instants
+from outlast._internal.results.checkers.transactions.graph import (
+    WR,
+    GraphBuilder,
+    add_process_order,
+    add_real_time,
+    components,
+)
+from outlast._internal.results.checkers.transactions.open_order import OpenOrder
+from outlast._internal.results.history.op import I64, Mask, Outcome
 
 if TYPE_CHECKING:
     from pysat.solvers import Solver

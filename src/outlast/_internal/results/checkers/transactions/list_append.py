@@ -14,9 +14,9 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from outlast.checkers.transactions.graph import RW, WR, WW, GraphBuilder
-from outlast.checkers.transactions.observed import Reason
-from outlast.checkers.transactions.versions import (
+from outlast._internal.results.checkers.transactions.graph import RW, WR, WW, GraphBuilder
+from outlast._internal.results.checkers.transactions.observed import Reason
+from outlast._internal.results.checkers.transactions.versions import (
     ELSEWHERE,
     INITIAL,
     NOBODY,
@@ -25,8 +25,8 @@ from outlast.checkers.transactions.versions import (
     index_appends,
     version_order,
 )
-from outlast.history.op import I64, Outcome
-from outlast.history.txn import Txns
+from outlast._internal.results.history.op import I64, Outcome
+from outlast._internal.results.history.txn import Txns
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,13 +16,13 @@ from itertools import pairwise
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.values import nothing_to_judge, place_of
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.history.op import NONE, Ops, Outcome
-from outlast.history.txn import Txns, transactions
-from outlast.history.wording import plural
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.values import nothing_to_judge, place_of
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import NONE, Ops, Outcome
+from outlast._internal.results.history.txn import Txns, transactions
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from itertools import islice
 from typing import TypeVar
 
-from outlast.checkers.base import Evidence
-from outlast.history.documents import JSON
-from outlast.history.txn import Txns
+from outlast._internal.base.documents import JSON
+from outlast._internal.results.checkers.base import Evidence
+from outlast._internal.results.history.txn import Txns
 
 _T = TypeVar("_T")
 

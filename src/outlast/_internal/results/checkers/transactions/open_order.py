@@ -14,13 +14,13 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from outlast.checkers.transactions.list_append import AppendHistory
-from outlast.checkers.transactions.rw_register import RegisterHistory
-from outlast.checkers.transactions.version_search import INITIAL
-from outlast.checkers.transactions.versions import ELSEWHERE, NOBODY
-from outlast.checkers.transactions.versions import INITIAL as INITIAL_VERSION
-from outlast.history.op import NONE, Outcome
-from outlast.history.txn import Txns
+from outlast._internal.results.checkers.transactions.list_append import AppendHistory
+from outlast._internal.results.checkers.transactions.rw_register import RegisterHistory
+from outlast._internal.results.checkers.transactions.version_search import INITIAL
+from outlast._internal.results.checkers.transactions.versions import ELSEWHERE, NOBODY
+from outlast._internal.results.checkers.transactions.versions import INITIAL as INITIAL_VERSION
+from outlast._internal.results.history.op import NONE, Outcome
+from outlast._internal.results.history.txn import Txns
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,10 +24,16 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from outlast.checkers.transactions.graph import RW, VARIANT_KINDS, WR, GraphBuilder, components
-from outlast.checkers.transactions.observed import Anomalies, Reason, case, show
-from outlast.history.op import NONE, Mask, Outcome
-from outlast.history.txn import Txns
+from outlast._internal.results.checkers.transactions.graph import (
+    RW,
+    VARIANT_KINDS,
+    WR,
+    GraphBuilder,
+    components,
+)
+from outlast._internal.results.checkers.transactions.observed import Anomalies, Reason, case, show
+from outlast._internal.results.history.op import NONE, Mask, Outcome
+from outlast._internal.results.history.txn import Txns
 
 _FEW_PAIRS = 64
 """The largest number of (reader, later writer) pairs of one version that are connected by direct edges.

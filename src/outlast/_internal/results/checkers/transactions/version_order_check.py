@@ -18,17 +18,22 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.transactions.commit_time_estimates import Accesses
-from outlast.checkers.transactions.consistency import ORDERS, VARIANTS, split_variant
-from outlast.checkers.transactions.guessed_order import GuessedOrder
-from outlast.checkers.transactions.observed import case
-from outlast.checkers.transactions.open_order import OpenOrder
-from outlast.checkers.transactions.version_search import INITIAL, Conflict, Read, VersionSearch
-from outlast.clock import now_ns
-from outlast.history.op import Outcome
-from outlast.history.txn import Txns
-from outlast.units import NS_PER_S
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.transactions.commit_time_estimates import Accesses
+from outlast._internal.results.checkers.transactions.consistency import ORDERS, VARIANTS, split_variant
+from outlast._internal.results.checkers.transactions.guessed_order import GuessedOrder
+from outlast._internal.results.checkers.transactions.observed import case
+from outlast._internal.results.checkers.transactions.open_order import OpenOrder
+from outlast._internal.results.checkers.transactions.version_search import (
+    INITIAL,
+    Conflict,
+    Read,
+    VersionSearch,
+)
+from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.txn import Txns
 
 FEW: Final = 100
 """The largest group of transactions for which the exhaustive search is tried first.

@@ -22,7 +22,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from outlast.clock import now_ns
+from outlast._internal.base.clock import now_ns
 
 INITIAL = -1
 """The placeholder for the writer of a register's initial value."""

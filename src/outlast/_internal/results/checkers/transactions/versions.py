@@ -12,8 +12,8 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from outlast.history.op import I64, Mask, Outcome
-from outlast.history.txn import Txns
+from outlast._internal.results.history.op import I64, Mask, Outcome
+from outlast._internal.results.history.txn import Txns
 
 _CHUNK_ELEMENTS = 1 << 16
 NOBODY = -1

@@ -29,16 +29,16 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.transactions.graph import components, process_order
-from outlast.checkers.transactions.list_append import AppendHistory
-from outlast.checkers.transactions.observed import CASES_SHOWN, case, show
-from outlast.checkers.transactions.open_order import OpenOrder
-from outlast.checkers.transactions.version_search import INITIAL
-from outlast.checkers.transactions.versions import NOBODY
-from outlast.clock import now_ns
-from outlast.history.op import I32, I64, Outcome
-from outlast.history.txn import Txns
+from outlast._internal.base.clock import now_ns
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.transactions.graph import components, process_order
+from outlast._internal.results.checkers.transactions.list_append import AppendHistory
+from outlast._internal.results.checkers.transactions.observed import CASES_SHOWN, case, show
+from outlast._internal.results.checkers.transactions.open_order import OpenOrder
+from outlast._internal.results.checkers.transactions.version_search import INITIAL
+from outlast._internal.results.checkers.transactions.versions import NOBODY
+from outlast._internal.results.history.op import I32, I64, Outcome
+from outlast._internal.results.history.txn import Txns
 
 _CELLS: Final = 1 << 22
 """Roughly how many (read, session) pairs to process in one batch."""

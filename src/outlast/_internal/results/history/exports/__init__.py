@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, TextIO
 
-from outlast.errors import HistoryError
-from outlast.history.exports.events import write_jepsen_edn, write_json
-from outlast.history.exports.plume import write_plume
-from outlast.history.exports.porcupine import write_porcupine
-from outlast.history.history import History
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.exports.events import write_jepsen_edn, write_json
+from outlast._internal.results.history.exports.plume import write_plume
+from outlast._internal.results.history.exports.porcupine import write_porcupine
+from outlast._internal.results.history.history import History
 
 _WRITERS: Final[dict[str, Callable[[History, TextIO], tuple[str, ...]]]] = {
     "jepsen-edn": write_jepsen_edn,

@@ -8,11 +8,11 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any, Final, TextIO
 
-from outlast.history.exports.rows import QUESTIONS, READS, events_of, function_at, value_at
-from outlast.history.history import FaultRecord, History
-from outlast.history.op import NONE, Ops, Outcome
-from outlast.history.values import SET_KEY
-from outlast.history.wording import plural
+from outlast._internal.base.wording import plural
+from outlast._internal.results.history.exports.rows import QUESTIONS, READS, events_of, function_at, value_at
+from outlast._internal.results.history.history import FaultRecord, History
+from outlast._internal.results.history.op import NONE, Ops, Outcome
+from outlast._internal.results.history.values import SET_KEY
 
 _TYPES: Final = {Outcome.OK: "ok", Outcome.FAIL: "fail", Outcome.INFO: "info", Outcome.LOCAL: "info"}
 _LOCAL: Final = "committed on the serving node alone"

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Final, TextIO
 
-from outlast.errors import HistoryError
-from outlast.history.exports.rows import READS, WRITES, function_at, value_at
-from outlast.history.history import History
-from outlast.history.op import NONE, Ops, Outcome
-from outlast.history.wording import plural
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.wording import plural
+from outlast._internal.results.history.exports.rows import READS, WRITES, function_at, value_at
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import NONE, Ops, Outcome
 
 _NO_TIME: Final = (
     "the plume format has no timestamps, so real-time anomalies cannot be detected in the export"

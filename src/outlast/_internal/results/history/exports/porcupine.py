@@ -9,10 +9,10 @@ from collections.abc import Iterator
 from itertools import count
 from typing import Any, Final, TextIO
 
-from outlast.errors import HistoryError
-from outlast.history.exports.rows import events_of, function_at, is_ok, value_at
-from outlast.history.history import History
-from outlast.history.op import NONE, Ops, Outcome
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.exports.rows import events_of, function_at, is_ok, value_at
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import NONE, Ops, Outcome
 
 _KV: Final = frozenset({"get", "put", "append"})
 _REGISTER: Final = frozenset({"read", "write", "cas"})

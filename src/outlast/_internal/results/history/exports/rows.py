@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from outlast.history.op import NEVER, NONE, Ops, Outcome
+from outlast._internal.results.history.op import NEVER, NONE, Ops, Outcome
 
 QUESTIONS: Final = frozenset({"read", "get", "dequeue", "pop", "drain", "generate", "acquire", "release"})
 """The names of the operations that are invoked without a value. Any result appears only in their completion."""

@@ -10,23 +10,27 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from outlast.errors import HistoryError
-from outlast.former_name import current_format
-from outlast.gc_pause import pause_gc
-from outlast.history.formats.cobra import read_cobra
-from outlast.history.formats.dbcop import read_dbcop
-from outlast.history.formats.definition import FORMAT_DEFINITIONS, FormatDefinition, format_names
-from outlast.history.formats.fast_events import read_events
-from outlast.history.formats.files import open_text, unreadable
-from outlast.history.formats.guess import guess_format, guess_text_format
-from outlast.history.formats.jepsen_edn import EDN
-from outlast.history.formats.jepsen_store import store_history
-from outlast.history.formats.jepsen_txt import read_jepsen_txt
-from outlast.history.formats.json_history import JSON_EVENTS
-from outlast.history.formats.limits import DEFAULT_MAX_BYTES, limited
-from outlast.history.formats.plume import read_plume
-from outlast.history.formats.porcupine import read_porcupine_kv
-from outlast.history.history import History
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.former_name import current_format
+from outlast._internal.base.gc_pause import pause_gc
+from outlast._internal.results.history.formats.cobra import read_cobra
+from outlast._internal.results.history.formats.dbcop import read_dbcop
+from outlast._internal.results.history.formats.definition import (
+    FORMAT_DEFINITIONS,
+    FormatDefinition,
+    format_names,
+)
+from outlast._internal.results.history.formats.fast_events import read_events
+from outlast._internal.results.history.formats.files import open_text, unreadable
+from outlast._internal.results.history.formats.guess import guess_format, guess_text_format
+from outlast._internal.results.history.formats.jepsen_edn import EDN
+from outlast._internal.results.history.formats.jepsen_store import store_history
+from outlast._internal.results.history.formats.jepsen_txt import read_jepsen_txt
+from outlast._internal.results.history.formats.json_history import JSON_EVENTS
+from outlast._internal.results.history.formats.limits import DEFAULT_MAX_BYTES, limited
+from outlast._internal.results.history.formats.plume import read_plume
+from outlast._internal.results.history.formats.porcupine import read_porcupine_kv
+from outlast._internal.results.history.history import History
 
 __all__ = ["FORMATS", "MODEL_OF", "guess_format", "read_history", "read_history_text"]
 
@@ -138,5 +142,7 @@ def _read_store(path: Path) -> History:
     # Import the store late. It needs Arrow, which takes 50 ms to import and which other formats do not need.
     from importlib import import_module
 
-    load: Callable[[Path], tuple[History, object]] = import_module("outlast.history.store").load_run
+    load: Callable[[Path], tuple[History, object]] = import_module(
+        "outlast._internal.results.history.store"
+    ).load_run
     return load(path)[0]

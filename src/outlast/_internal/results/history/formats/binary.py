@@ -5,7 +5,7 @@ from __future__ import annotations
 import struct
 from typing import Any, BinaryIO
 
-from outlast.errors import HistoryError
+from outlast._internal.base.errors import HistoryError
 
 
 class Bytes:

@@ -19,11 +19,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HistoryError
-from outlast.history.formats.binary import Bytes
-from outlast.history.formats.files import open_bytes, unreadable
-from outlast.history.formats.sessions import SessionTxn, session_ops
-from outlast.history.op import Ops, Outcome
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.formats.binary import Bytes
+from outlast._internal.results.history.formats.files import open_bytes, unreadable
+from outlast._internal.results.history.formats.sessions import SessionTxn, session_ops
+from outlast._internal.results.history.op import Ops, Outcome
 
 SUFFIX: Final = ".log"
 _NOTHING_YET: Final = frozenset({0xBEBEEBEE, 0xDEADBEEF})

@@ -7,8 +7,8 @@ from dataclasses import KW_ONLY, dataclass
 from pathlib import Path
 from typing import Final, TextIO
 
-from outlast.history.op import Ops
-from outlast.registry import Registry
+from outlast._internal.base.registry import Registry
+from outlast._internal.results.history.op import Ops
 
 
 @dataclass(frozen=True, slots=True)

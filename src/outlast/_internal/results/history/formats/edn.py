@@ -20,8 +20,8 @@ from fractions import Fraction
 from itertools import islice
 from typing import Any, Final
 
-from outlast.errors import HistoryError
-from outlast.history.formats.limits import check_deadline
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.formats.limits import check_deadline
 
 _TOKEN: Final = re.compile(
     r"""(?>(?:[\s,]+ | ;[^\n]*)*)(       # commas are white space

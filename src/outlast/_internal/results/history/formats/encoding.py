@@ -13,9 +13,9 @@ from typing import Any, Final
 
 import numpy as np
 
-from outlast.history.formats.edn import Members, member_order
-from outlast.history.op import NONE
-from outlast.history.values import SET_KEY, freeze
+from outlast._internal.results.history.formats.edn import Members, member_order
+from outlast._internal.results.history.op import NONE
+from outlast._internal.results.history.values import SET_KEY, freeze
 
 I64_MAX: Final = int(np.iinfo(np.int64).max)
 _STORING: Final = frozenset(

@@ -14,10 +14,10 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
-from outlast.errors import HistoryError
-from outlast.history.formats.jepsen_events import Event, at_line, read_event
-from outlast.history.formats.shapes import slot_of, template
-from outlast.history.op import I32, I64
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.formats.jepsen_events import Event, at_line, read_event
+from outlast._internal.results.history.formats.shapes import slot_of, template
+from outlast._internal.results.history.op import I32, I64
 
 Objects = npt.NDArray[np.object_]
 _BLOCK: Final = 1 << 15

@@ -16,12 +16,17 @@ from typing import Any, Final
 
 import numpy as np
 
-from outlast.errors import HistoryError
-from outlast.history.dropped import Dropped, ForeignOps
-from outlast.history.formats.encoding import I64_MAX, encode_value, encode_values, frozen_key
-from outlast.history.formats.limits import check_deadline
-from outlast.history.op import I64, NEVER, NONE, Ops, Outcome
-from outlast.history.values import written
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.dropped import Dropped, ForeignOps
+from outlast._internal.results.history.formats.encoding import (
+    I64_MAX,
+    encode_value,
+    encode_values,
+    frozen_key,
+)
+from outlast._internal.results.history.formats.limits import check_deadline
+from outlast._internal.results.history.op import I64, NEVER, NONE, Ops, Outcome
+from outlast._internal.results.history.values import written
 
 __all__ = ["NAMELESS", "TIME_NS_MAX", "EventPairer", "absurd_time", "encode_value"]
 

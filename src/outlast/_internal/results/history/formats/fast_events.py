@@ -18,13 +18,13 @@ from typing import Any, Final, TextIO
 
 import numpy as np
 
-from outlast.errors import HistoryError
-from outlast.history.formats.event_columns import EventColumns, GeneralReaderNeededError
-from outlast.history.formats.limits import ReadingTimeoutError, check_deadline
-from outlast.history.formats.pairing import paired
-from outlast.history.formats.shapes import SLOTS_MAX, shape_of, with_placeholders
-from outlast.history.formats.skeletons import count_slots, skeletons
-from outlast.history.op import I64, Ops
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.formats.event_columns import EventColumns, GeneralReaderNeededError
+from outlast._internal.results.history.formats.limits import ReadingTimeoutError, check_deadline
+from outlast._internal.results.history.formats.pairing import paired
+from outlast._internal.results.history.formats.shapes import SLOTS_MAX, shape_of, with_placeholders
+from outlast._internal.results.history.formats.skeletons import count_slots, skeletons
+from outlast._internal.results.history.op import I64, Ops
 
 CHUNK_CHARACTERS: Final = 1 << 18
 """The number of characters to read at a time. It is small enough for numpy's work to stay in the CPU cache."""

@@ -10,9 +10,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, BinaryIO, Final, TextIO, cast
 
-from outlast.errors import HistoryError
-from outlast.history.formats.limits import check_deadline, current_limits
-from outlast.text_encoding import HEAD_BYTES, SAVE_AS_UTF8, detect_encoding
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.text_encoding import HEAD_BYTES, SAVE_AS_UTF8, detect_encoding
+from outlast._internal.results.history.formats.limits import check_deadline, current_limits
 
 _GZIP: Final = b"\x1f\x8b"
 _GZIP_RATIO_MAX: Final = 1032

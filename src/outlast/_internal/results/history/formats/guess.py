@@ -7,12 +7,12 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HistoryError
-from outlast.history.formats import cobra, dbcop
-from outlast.history.formats.definition import FORMAT_DEFINITIONS, FormatDefinition
-from outlast.history.formats.files import open_bytes, unreadable
-from outlast.history.formats.jepsen_store import is_jepsen_run, store_history
-from outlast.text_encoding import detect_encoding
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.text_encoding import detect_encoding
+from outlast._internal.results.history.formats import cobra, dbcop
+from outlast._internal.results.history.formats.definition import FORMAT_DEFINITIONS, FormatDefinition
+from outlast._internal.results.history.formats.files import open_bytes, unreadable
+from outlast._internal.results.history.formats.jepsen_store import is_jepsen_run, store_history
 
 _HEAD: Final = 1 << 16
 _BINCODE: Final = b"\0" * 4

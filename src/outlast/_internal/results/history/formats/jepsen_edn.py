@@ -10,12 +10,12 @@ import re
 from collections.abc import Iterator
 from typing import Any, Final
 
-from outlast.errors import HistoryError
-from outlast.history.formats.edn import DEPTH_MAX, line_of, read_forms
-from outlast.history.formats.event_columns import GeneralReaderNeededError
-from outlast.history.formats.fast_events import Syntax
-from outlast.history.formats.jepsen_events import event_ops
-from outlast.history.op import Ops
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.formats.edn import DEPTH_MAX, line_of, read_forms
+from outlast._internal.results.history.formats.event_columns import GeneralReaderNeededError
+from outlast._internal.results.history.formats.fast_events import Syntax
+from outlast._internal.results.history.formats.jepsen_events import event_ops
+from outlast._internal.results.history.op import Ops
 
 
 def read_jepsen_edn(text: str, file: str | None = None) -> Ops:

@@ -20,11 +20,11 @@ from collections.abc import Callable, Iterable
 from itertools import chain
 from typing import Any, Final, NamedTuple
 
-from outlast.errors import HistoryError
-from outlast.history.formats.edn import Keyword
-from outlast.history.formats.events import NAMELESS, TIME_NS_MAX, EventPairer, absurd_time
-from outlast.history.formats.limits import ReadingTimeoutError
-from outlast.history.op import Ops, Outcome
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.formats.edn import Keyword
+from outlast._internal.results.history.formats.events import NAMELESS, TIME_NS_MAX, EventPairer, absurd_time
+from outlast._internal.results.history.formats.limits import ReadingTimeoutError
+from outlast._internal.results.history.op import Ops, Outcome
 
 REBALANCED: Final = "rebalanced"
 """The error text that marks an operation with a ``:rebalance-log`` in Jepsen's Kafka test.

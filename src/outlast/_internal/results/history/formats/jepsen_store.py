@@ -9,7 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HistoryError
+from outlast._internal.base.errors import HistoryError
 
 _HISTORIES: Final = {
     "history.edn": "jepsen-edn",

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from outlast.errors import HistoryError
-from outlast.history.formats.edn import read_forms
-from outlast.history.formats.jepsen_events import event_ops
-from outlast.history.formats.limits import ReadingTimeoutError
-from outlast.history.op import Ops
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.formats.edn import read_forms
+from outlast._internal.results.history.formats.jepsen_events import event_ops
+from outlast._internal.results.history.formats.limits import ReadingTimeoutError
+from outlast._internal.results.history.op import Ops
 
 
 def read_jepsen_txt(lines: Iterable[str], file: str | None = None) -> Ops:

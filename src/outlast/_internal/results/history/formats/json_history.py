@@ -13,11 +13,11 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Any, Final, TextIO
 
-from outlast.history.formats.edn import Keyword
-from outlast.history.formats.fast_events import Syntax
-from outlast.history.formats.jepsen_events import event_ops
-from outlast.history.formats.json_values import json_values
-from outlast.history.op import Ops
+from outlast._internal.results.history.formats.edn import Keyword
+from outlast._internal.results.history.formats.fast_events import Syntax
+from outlast._internal.results.history.formats.jepsen_events import event_ops
+from outlast._internal.results.history.formats.json_values import json_values
+from outlast._internal.results.history.op import Ops
 
 _KEYWORDS: Final = frozenset({"type", "f"})
 _INTEGER: Final = re.compile(r"-?(0|[1-9]\d*)")

@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterator
 from typing import Any, Final, TextIO
 
-from outlast.errors import HistoryError
+from outlast._internal.base.errors import HistoryError
 
 _CHUNK: Final = 1 << 20
 _NEAR: Final = 16

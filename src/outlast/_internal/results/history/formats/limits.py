@@ -11,8 +11,8 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.clock import now_ns
-from outlast.errors import HistoryError
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import HistoryError
 
 DEFAULT_MAX_BYTES: Final = 1 << 30
 """The default limit on a history's uncompressed size: enough for about six million Jepsen register operations."""

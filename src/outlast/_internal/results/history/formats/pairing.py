@@ -13,14 +13,18 @@ from typing import Any, Final
 
 import numpy as np
 
-from outlast.errors import HistoryError
-from outlast.history.dropped import Dropped, ForeignOps
-from outlast.history.formats import events as general
-from outlast.history.formats.encoding import I64_MAX, encode_values, frozen_key
-from outlast.history.formats.event_columns import EventColumns, GeneralReaderNeededError, grouped
-from outlast.history.formats.jepsen_events import STRAY_INFO, at_line
-from outlast.history.formats.limits import check_deadline
-from outlast.history.op import I16, I32, I64, NEVER, NONE, Ops, Outcome
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.dropped import Dropped, ForeignOps
+from outlast._internal.results.history.formats import events as general
+from outlast._internal.results.history.formats.encoding import I64_MAX, encode_values, frozen_key
+from outlast._internal.results.history.formats.event_columns import (
+    EventColumns,
+    GeneralReaderNeededError,
+    grouped,
+)
+from outlast._internal.results.history.formats.jepsen_events import STRAY_INFO, at_line
+from outlast._internal.results.history.formats.limits import check_deadline
+from outlast._internal.results.history.op import I16, I32, I64, NEVER, NONE, Ops, Outcome
 
 _INVOKE: Final = -1
 _NO_CLIENT: Final = -2

@@ -11,9 +11,9 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from outlast.errors import HistoryError
-from outlast.history.formats.sessions import SessionTxn, session_ops
-from outlast.history.op import Ops, Outcome
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.formats.sessions import SessionTxn, session_ops
+from outlast._internal.results.history.op import Ops, Outcome
 
 _LINE: Final = re.compile(r"\s*([rw])\(\s*(-?\d+)\s*,\s*(-?\d+)\s*,\s*(-?\d+)\s*,\s*(-?\d+)\s*\)\s*")
 _ABORTED: Final = "-1"

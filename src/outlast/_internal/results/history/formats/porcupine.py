@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from outlast.errors import HistoryError
-from outlast.history.formats.events import EventPairer
-from outlast.history.op import Ops, Outcome
-from outlast.moved import moved_names
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.op import Ops, Outcome
 
 _KV_LINE: Final = re.compile(
     r"\s*\{:process (?P<process>\d+), :type :(?P<type>invoke|ok|fail|info), :f :(?P<f>get|put|append), "
@@ -41,7 +40,3 @@ def read_porcupine_kv(text: str, file: str | None = None) -> Ops:
 def numbered_lines(text: str) -> list[tuple[int, str]]:
     """Return the lines that are not blank, each with its number."""
     return [(number, line) for number, line in enumerate(text.splitlines(), 1) if line.strip()]
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -13,8 +13,8 @@ from typing import Any
 
 import numpy as np
 
-from outlast.history.formats.events import EventPairer
-from outlast.history.op import Ops, Outcome
+from outlast._internal.results.history.formats.events import EventPairer
+from outlast._internal.results.history.op import Ops, Outcome
 
 
 @dataclass(slots=True)

@@ -14,9 +14,9 @@ import random
 import re
 from typing import Any, Final
 
-from outlast.errors import HistoryError
-from outlast.history.formats.jepsen_events import Event, read_event
-from outlast.history.formats.skeletons import FLOAT, NUMBER, RUN
+from outlast._internal.base.errors import HistoryError
+from outlast._internal.results.history.formats.jepsen_events import Event, read_event
+from outlast._internal.results.history.formats.skeletons import FLOAT, NUMBER, RUN
 
 SLOTS_MAX: Final = 1000
 _PREFIX: Final = str(random.SystemRandom().randrange(10**13 + 1, 10**14, 2))

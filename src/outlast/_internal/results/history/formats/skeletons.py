@@ -16,7 +16,7 @@ from typing import Final
 
 import numpy as np
 
-from outlast.history.op import I64, U8, Mask
+from outlast._internal.results.history.op import I64, U8, Mask
 
 NUMBER: Final = b"\xff"
 """The marker byte that replaces an extracted integer. None of the three marker bytes can occur in UTF-8."""

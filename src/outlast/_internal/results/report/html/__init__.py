@@ -1,6 +1,6 @@
 """Renders a run as one self-contained web page that works without scripts, in print and with a screen reader."""
 
-from outlast.report.html.write import (
+from outlast._internal.results.report.html.write import (
     check_page_file,
     page_of,
     write_campaign_page,

@@ -11,7 +11,7 @@ from typing import Final
 
 import numpy as np
 
-from outlast.history.op import F64
+from outlast._internal.results.history.op import F64
 
 X_UNITS: Final = 100_000
 Y_UNITS: Final = 1_000

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from outlast.report.campaign import cell_columns, comparison_lines
-from outlast.report.campaign_report import CampaignCell, CampaignReport
-from outlast.report.html.page import clock_words, render
-from outlast.report.statistics import wilson
+from outlast._internal.results.report.campaign import cell_columns, comparison_lines
+from outlast._internal.results.report.campaign_report import CampaignCell, CampaignReport
+from outlast._internal.results.report.html.page import clock_words, render
+from outlast._internal.results.report.statistics import wilson
 
 
 @dataclass(frozen=True, slots=True)

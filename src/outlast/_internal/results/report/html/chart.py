@@ -12,9 +12,9 @@ from typing import Final
 
 import numpy as np
 
-from outlast.history.history import History
-from outlast.history.op import F64
-from outlast.report.html.axes import (
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import F64
+from outlast._internal.results.report.html.axes import (
     Scale,
     TimeFrame,
     bytes_words,
@@ -25,7 +25,7 @@ from outlast.report.html.axes import (
     step_line,
     time_ticks,
 )
-from outlast.report.html.lanes import (
+from outlast._internal.results.report.html.lanes import (
     Bar,
     ChartData,
     Lane,
@@ -36,8 +36,8 @@ from outlast.report.html.lanes import (
     node_lanes,
     promotions,
 )
-from outlast.report.html.series import Series, bucket_width_s, series
-from outlast.report.nodes import lags
+from outlast._internal.results.report.html.series import Series, bucket_width_s, series
+from outlast._internal.results.report.nodes import lags
 
 BUCKETS_MAX: Final = 480
 FINE_TIMES: Final = 10

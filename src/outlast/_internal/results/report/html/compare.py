@@ -8,18 +8,18 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from outlast.checkers.base import Verdict, worst
-from outlast.history.history import History
-from outlast.history.store import RunDocument
-from outlast.history.wording import plural, rounded_seconds
-from outlast.report.html.axes import TimeFrame, nice_ticks
-from outlast.report.html.chart import ChartPanel, throughput_panel
-from outlast.report.html.lanes import Bar, ChartData, fault_bars, run_end_s
-from outlast.report.html.page import clock_words, render, settings_of
-from outlast.report.html.series import OpTimes, bucket_width_s, op_times, series
-from outlast.report.postgresql_version import version_lines
-from outlast.report.run_report import Number, RunReport, run_report
-from outlast.report.summary import summarize
+from outlast._internal.base.wording import plural, rounded_seconds
+from outlast._internal.results.checkers.base import Verdict, worst
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.store import RunDocument
+from outlast._internal.results.report.html.axes import TimeFrame, nice_ticks
+from outlast._internal.results.report.html.chart import ChartPanel, throughput_panel
+from outlast._internal.results.report.html.lanes import Bar, ChartData, fault_bars, run_end_s
+from outlast._internal.results.report.html.page import clock_words, render, settings_of
+from outlast._internal.results.report.html.series import OpTimes, bucket_width_s, op_times, series
+from outlast._internal.results.report.postgresql_version import version_lines
+from outlast._internal.results.report.run_report import Number, RunReport, run_report
+from outlast._internal.results.report.summary import summarize
 
 StoredRun = tuple[tuple[History, RunDocument], Path]
 """A loaded run, and the directory that it is stored in."""

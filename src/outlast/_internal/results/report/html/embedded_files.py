@@ -14,11 +14,11 @@ from arro3.core import Array
 from arro3.io import write_csv
 from nanoarrow.c_array import CArray
 
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history import arrow
-from outlast.history.history import History, NodeObservation
-from outlast.history.op import I64, NONE, Outcome
-from outlast.report.html.series import OpTimes
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history import arrow
+from outlast._internal.results.history.history import History, NodeObservation
+from outlast._internal.results.history.op import I64, NONE, Outcome
+from outlast._internal.results.report.html.series import OpTimes
 
 OPS_MAX: Final = 120_000
 """The maximum number of operations that a page embeds.

@@ -6,16 +6,21 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.checkers.availability.outage import Gap
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.history.wording import percent_beside, rounded_seconds
-from outlast.report._figures import AVAILABILITY_OF, UNTIL_PROMOTED
-from outlast.report._program import unobserved_failures
-from outlast.report.findings import CheckResult
-from outlast.report.run_report import RunReport
-from outlast.report.summary import OUTAGE_PHASES, Statement, summarize, was_detected_before_outage
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.wording import percent_beside, rounded_seconds
+from outlast._internal.results.checkers.availability.outage import Gap
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.history import History
+from outlast._internal.results.report.figures import AVAILABILITY_OF, UNTIL_PROMOTED
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.program import unobserved_failures
+from outlast._internal.results.report.run_report import RunReport
+from outlast._internal.results.report.summary import (
+    OUTAGE_PHASES,
+    Statement,
+    summarize,
+    was_detected_before_outage,
+)
 
 FIGURE_CHECKS: Final = {"outage_s": "outage", "acked_lost": "lost_writes", "two_writers_s": "split_brain"}
 """Maps each of the three main measurements to the name of the check that judges it."""

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from outlast import __version__
-from outlast.checkers.offline import Checked
-from outlast.report.findings import CheckResult
-from outlast.report.html.embedded_files import ops_file
-from outlast.report.html.page import check_section, render
-from outlast.report.html.series import op_times
+from outlast._internal.results.checkers.offline import Checked
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.html.embedded_files import ops_file
+from outlast._internal.results.report.html.page import check_section, render
+from outlast._internal.results.report.html.series import op_times
 
 _HEADLINES = {
     "pass": "The history satisfies the model.",

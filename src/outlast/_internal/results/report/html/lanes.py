@@ -8,17 +8,17 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.checkers.availability._moments import held_until_ns
-from outlast.checkers.durability.split_brain import TwoWriters
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history.history import FaultRecord, History
-from outlast.history.wording import plural
-from outlast.report.fault_report import ending_note
-from outlast.report.html.axes import TimeFrame
-from outlast.report.html.losses import LossGroup
-from outlast.report.html.narrative import DATABASE_ROLES, RoleNames, fault_words
-from outlast.report.html.series import OpTimes
-from outlast.report.nodes import lock_stretches, node_names, store_leaders, stretches
+from outlast._internal.base.wording import plural
+from outlast._internal.results.checkers.availability.moments import held_until_ns
+from outlast._internal.results.checkers.durability.split_brain import TwoWriters
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.history import FaultRecord, History
+from outlast._internal.results.report.fault_report import ending_note
+from outlast._internal.results.report.html.axes import TimeFrame
+from outlast._internal.results.report.html.losses import LossGroup
+from outlast._internal.results.report.html.narrative import DATABASE_ROLES, RoleNames, fault_words
+from outlast._internal.results.report.html.series import OpTimes
+from outlast._internal.results.report.nodes import lock_stretches, node_names, store_leaders, stretches
 
 BANDS_MAX: Final = 200
 IDLE_SHARE_MIN: Final = 0.005

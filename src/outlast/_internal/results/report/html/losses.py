@@ -6,12 +6,12 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from outlast.checkers.durability.lost_cause import CAUSES, LostCause
-from outlast.checkers.durability.writes import details_of, missing_writes, seconds_in
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.history.op import I64, NEVER, Outcome
-from outlast.units import format_lsn
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.units import format_lsn
+from outlast._internal.results.checkers.durability.lost_cause import CAUSES, LostCause
+from outlast._internal.results.checkers.durability.writes import details_of, missing_writes, seconds_in
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import I64, NEVER, Outcome
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from outlast.history.documents import JSON
-from outlast.history.wording import rounded_seconds
-from outlast.report.html.compare import StoredRun, comparison_values
-from outlast.report.html.page import clock_words, render
-from outlast.report.matrix_report import CellReport, MatrixReport
-from outlast.report.run_report import Number
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.wording import rounded_seconds
+from outlast._internal.results.report.html.compare import StoredRun, comparison_values
+from outlast._internal.results.report.html.page import clock_words, render
+from outlast._internal.results.report.matrix_report import CellReport, MatrixReport
+from outlast._internal.results.report.run_report import Number
 
 
 @dataclass(frozen=True, slots=True)

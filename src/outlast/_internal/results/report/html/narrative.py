@@ -6,18 +6,18 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.checkers.availability._connections import SAME_OUTAGE_S, longest_connect_gap
-from outlast.checkers.availability._moments import held_until_ns
-from outlast.checkers.availability.outage import Gap, longest_gap
-from outlast.checkers.durability.split_brain import TwoWriters
-from outlast.checkers.durability.writes import acks_of, final_values, seconds_in
-from outlast.history.history import FaultRecord, History
-from outlast.history.wording import joined, plural, rounded_seconds
-from outlast.report.fault_report import ending_note
-from outlast.report.html.losses import LossGroup
-from outlast.report.load_end import LoadEnd
-from outlast.report.nodes import Stretch, lock_stretches, node_names, stretches
-from outlast.report.operator_actions import action_reports
+from outlast._internal.base.wording import joined, plural, rounded_seconds
+from outlast._internal.results.checkers.availability.connections import SAME_OUTAGE_S, longest_connect_gap
+from outlast._internal.results.checkers.availability.moments import held_until_ns
+from outlast._internal.results.checkers.availability.outage import Gap, longest_gap
+from outlast._internal.results.checkers.durability.split_brain import TwoWriters
+from outlast._internal.results.checkers.durability.writes import acks_of, final_values, seconds_in
+from outlast._internal.results.history.history import FaultRecord, History
+from outlast._internal.results.report.fault_report import ending_note
+from outlast._internal.results.report.html.losses import LossGroup
+from outlast._internal.results.report.load_end import LoadEnd
+from outlast._internal.results.report.nodes import Stretch, lock_stretches, node_names, stretches
+from outlast._internal.results.report.operator_actions import action_reports
 
 MOMENTS_MAX: Final = 80
 SAID_MAX: Final = 12

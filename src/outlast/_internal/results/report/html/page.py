@@ -17,25 +17,25 @@ from typing import Final
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
-from outlast.checkers.base import Evidence
-from outlast.checkers.causes.cause import Cause
-from outlast.checkers.definition import definition_of
-from outlast.checkers.durability.split_brain import two_writers
-from outlast.checkers.durability.writes import seconds_in
-from outlast.history._lab_differences import described
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.history.store import RunDocument, configuration_folder
-from outlast.history.wording import joined, percent_beside, plural, seconds_beside
-from outlast.report.findings import CheckResult
-from outlast.report.html.axes import bytes_words
-from outlast.report.html.chart import Chart, part_chart, run_chart
-from outlast.report.html.embedded_files import embed, observations_file, ops_file
-from outlast.report.html.figures import figures, outage_splits
-from outlast.report.html.lanes import ChartData, run_end_s
-from outlast.report.html.losses import LossGroup, loss_groups, loss_rows
-from outlast.report.html.narrative import CONSENSUS_ROLES, DATABASE_ROLES, gaps, story
-from outlast.report.html.pictures import (
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.lab_differences import described
+from outlast._internal.base.wording import joined, percent_beside, plural, seconds_beside
+from outlast._internal.results.checkers.base import Evidence
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.checkers.definition import definition_of
+from outlast._internal.results.checkers.durability.split_brain import two_writers
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.store import RunDocument, configuration_folder
+from outlast._internal.results.report.findings import CheckResult
+from outlast._internal.results.report.html.axes import bytes_words
+from outlast._internal.results.report.html.chart import Chart, part_chart, run_chart
+from outlast._internal.results.report.html.embedded_files import embed, observations_file, ops_file
+from outlast._internal.results.report.html.figures import figures, outage_splits
+from outlast._internal.results.report.html.lanes import ChartData, run_end_s
+from outlast._internal.results.report.html.losses import LossGroup, loss_groups, loss_rows
+from outlast._internal.results.report.html.narrative import CONSENSUS_ROLES, DATABASE_ROLES, gaps, story
+from outlast._internal.results.report.html.pictures import (
     BranchPicture,
     CyclePicture,
     IntervalPicture,
@@ -44,9 +44,9 @@ from outlast.report.html.pictures import (
     interval_picture,
     op_row,
 )
-from outlast.report.html.series import op_times
-from outlast.report.run_report import run_report
-from outlast.report.summary import summarize
+from outlast._internal.results.report.html.series import op_times
+from outlast._internal.results.report.run_report import run_report
+from outlast._internal.results.report.summary import summarize
 
 EVIDENCE_SHOWN: Final = 5
 LOSS_ROWS: Final = 100
@@ -233,7 +233,7 @@ def _flatten(key: str, value: JSON, rows: list[tuple[str, str]]) -> None:
 @cache
 def _environment() -> Environment:
     made = Environment(
-        loader=PackageLoader("outlast.report.html", "templates"),
+        loader=PackageLoader("outlast._internal.results.report.html", "templates"),
         autoescape=True,
         undefined=StrictUndefined,
         trim_blocks=True,
@@ -270,7 +270,7 @@ def _sentence(clause: str) -> str:
 
 def asset(name: str) -> str:
     """Return the text of a bundled style sheet or script, for inlining."""
-    return (files("outlast.report.html") / "templates" / name).read_text(encoding="utf-8")
+    return (files("outlast._internal.results.report.html") / "templates" / name).read_text(encoding="utf-8")
 
 
 def render(template: str, **values: object) -> str:

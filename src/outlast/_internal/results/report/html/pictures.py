@@ -9,13 +9,13 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.values import value_of
-from outlast.history.documents import JSON
-from outlast.history.history import History
-from outlast.history.op import NEVER, Ops, Outcome
-from outlast.report.html.axes import seconds_words
-from outlast.report.html.losses import LossGroup
-from outlast.units import NS_PER_S, format_lsn, parse_lsn
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.units import NS_PER_S, format_lsn, parse_lsn
+from outlast._internal.results.checkers.values import value_of
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import NEVER, Ops, Outcome
+from outlast._internal.results.report.html.axes import seconds_words
+from outlast._internal.results.report.html.losses import LossGroup
 
 NODE_RADIUS: Final = 21
 CYCLE_RADIUS: Final = 92

@@ -8,11 +8,11 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
-from outlast.checkers.durability.writes import missing_writes
-from outlast.history.access import without_probes
-from outlast.history.history import History
-from outlast.history.op import F64, NEVER, Mask, Outcome
-from outlast.units import NS_PER_S
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.durability.writes import missing_writes
+from outlast._internal.results.history.access import without_probes
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import F64, NEVER, Mask, Outcome
 
 WIDTHS_S: Final = (
     *(0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 15.0, 30.0, 60.0, 120.0),

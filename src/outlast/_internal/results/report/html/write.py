@@ -5,19 +5,17 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-from outlast.checkers.offline import Checked
-from outlast.errors import ConfigError
-from outlast.files import write_atomic
-from outlast.moved import moved_names
-from outlast.report.campaign_report import CampaignReport
-from outlast.report.html.campaign import campaign_page
-from outlast.report.html.compare import StoredRun, compare_page
-from outlast.report.html.history_page import history_page
-from outlast.report.html.matrix import matrix_page
-from outlast.report.html.page import run_page
-from outlast.report.matrix_report import MatrixReport
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.files import write_atomic
+from outlast._internal.results.checkers.offline import Checked
+from outlast._internal.results.report.campaign_report import CampaignReport
+from outlast._internal.results.report.html.campaign import campaign_page
+from outlast._internal.results.report.html.compare import StoredRun, compare_page
+from outlast._internal.results.report.html.history_page import history_page
+from outlast._internal.results.report.html.matrix import matrix_page
+from outlast._internal.results.report.html.page import run_page
+from outlast._internal.results.report.matrix_report import MatrixReport
 
 
 def page_of(runs: Sequence[StoredRun]) -> str:
@@ -79,7 +77,3 @@ def write_html(path: Path, text: str) -> None:
 def _is_written_in_place(path: Path) -> bool:
     """Return whether a path is a symlink or a special file, such as /dev/stdout, which must not be replaced."""
     return path.is_symlink() or (path.exists() and not path.is_file())
-
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(__name__)

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.review.catalog import all_rules
-from outlast.plugins._deployment.review.ignoring import ignore_comments
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.review.catalog import all_rules
+from outlast._internal.review.ignoring import ignore_comments
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 
 @ReviewRule(

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _MARKER: Final = re.compile(r"(?m)^(?:<{7}|>{7}|\|{7})(?: |$)")
 """Matches a conflict marker. A line of equals signs is not matched, because a script may print such a line."""

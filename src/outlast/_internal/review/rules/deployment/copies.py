@@ -8,9 +8,9 @@ from collections.abc import Iterator, Sequence
 from difflib import get_close_matches
 from typing import Final
 
-from outlast.plugins._deployment.model.copies import ComparableFile, ComparableSetting, comparable_files
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.model.copies import ComparableFile, ComparableSetting, comparable_files
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _OWN_KEYS: Final = re.compile(
     r"state|(wd_)?priority|.*initial.cluster.*|partner_addrs|primary_(conninfo|slot_name)|synchronous_standby_names"

@@ -10,17 +10,17 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from outlast.plugins._deployment.formats.encodings import (
+from outlast._internal.deployment.formats.encodings import (
     WITH_UNIX_LINE_ENDS,
     WITHOUT_BOM,
     EncodingFlaw,
     encoding_flaws,
 )
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.hosts import HostFile
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.program_files import ScriptCall
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.hosts import HostFile
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.program_files import ScriptCall
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _BOM: Final = frozenset({EncodingFlaw.BOM_BEFORE_SETTING, EncodingFlaw.BOM_BEFORE_COMMENT})
 _CR: Final = frozenset({EncodingFlaw.CR, EncodingFlaw.CR_AFTER_COMMENT})

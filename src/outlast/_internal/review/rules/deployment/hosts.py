@@ -12,13 +12,13 @@ from collections.abc import Iterator
 from dataclasses import replace
 from difflib import get_close_matches
 
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.hosts import StackHost
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.keepalived import VrrpInstance
-from outlast.plugins._deployment.model.pgpool import PgpoolInstance
-from outlast.plugins._deployment.model.program_files import ScriptCall
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.hosts import StackHost
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.keepalived import VrrpInstance
+from outlast._internal.deployment.model.pgpool import PgpoolInstance
+from outlast._internal.deployment.model.program_files import ScriptCall
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 
 def _hosts(deployment: Deployment) -> list[StackHost]:

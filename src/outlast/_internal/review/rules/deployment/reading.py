@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.hosts import PlacementLimitError
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.hosts import PlacementLimitError
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _OWN_LIMIT: Final = "This is a limit of Outlast, not a finding about your files."
 UNREADABLE_FILE: Final = ReviewRule(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.plugins._deployment.review.rule import ReviewRule, RuleExample
+from outlast._internal.review.rule import ReviewRule, RuleExample
 
 BLOCKED_WRITES: Final = (
     "Writes stop while no standby is available. With two nodes, losing either stops writes."

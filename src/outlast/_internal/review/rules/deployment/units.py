@@ -9,11 +9,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.formats.units import BY_HAND, Directive, listed_units, section_of
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins._deployment.services import STORES, HostService, usual_config
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.formats.units import BY_HAND, Directive, listed_units, section_of
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.services import STORES, HostService, usual_config
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _UNIT: Final = "*/etc/systemd/system/patroni.service"
 _PRESET: Final = "etc/systemd/system-preset/50-stack.preset"

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.history.wording import joined
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.upgrades import AutomaticUpgrades
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.base.wording import joined
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.upgrades import AutomaticUpgrades
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _DAILY: Final = ("db1/etc/apt/apt.conf.d/20auto-upgrades", "", 'APT::Periodic::Unattended-Upgrade "1";')
 

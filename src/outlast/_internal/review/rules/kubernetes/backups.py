@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.discovery.file_names import environments_in
-from outlast.plugins._deployment.formats.schedules import ANY_VALUE, schedule_error
-from outlast.plugins._deployment.operators.cloudnative import CLUSTER_NAME, OBJECT_STORE, CloudNativeCluster
-from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.kubernetes._rules.checks import USUAL_WORDS, ManifestCheck, manifest_example
-from outlast.plugins.kubernetes._rules.webhook import REJECTED
+from outlast._internal.deployment.discovery.file_names import environments_in
+from outlast._internal.deployment.formats.schedules import ANY_VALUE, schedule_error
+from outlast._internal.deployment.operators.cloudnative import CLUSTER_NAME, OBJECT_STORE, CloudNativeCluster
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.kubernetes.checks import USUAL_WORDS, ManifestCheck, manifest_example
+from outlast._internal.review.rules.kubernetes.webhook import REJECTED
 
 _SIX_FIELDS: Final = (
     "Write six fields: second, minute, hour, day, month, and day of the week from 0 for Sunday to 6"

@@ -7,12 +7,12 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.operators.cloudnative import CloudNativeCluster
-from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.operators.resource import UnknownValueError, WrongTypeError
-from outlast.plugins._deployment.review.catalog import all_checks
-from outlast.plugins._deployment.review.rule import Problem, RuleExample
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.operators.cloudnative import CloudNativeCluster
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.deployment.operators.resource import UnknownValueError, WrongTypeError
+from outlast._internal.review.catalog import all_checks
+from outlast._internal.review.rule import Problem, RuleExample
 
 USUAL_WORDS: Final = CloudNativeCluster.ADVICE
 """The default values for the placeholders in a rule's correction, such as ``{spread}``.

@@ -9,18 +9,18 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment._rules.shared import (
+from outlast._internal.deployment.operators.cloudnative import SYNCHRONOUS, CloudNativeCluster
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.deployment.operators.patroni import PatroniOperatedCluster
+from outlast._internal.deployment.operators.zalando import ZalandoCluster
+from outlast._internal.review.rule import Problem, ReviewRule
+from outlast._internal.review.rules.deployment.shared import (
     BLOCKED_WRITES,
     COMMIT_SKIPS_STANDBY,
     NO_SPARE_SYNC_STANDBY,
     SPARE_STANDBY_FIRST,
 )
-from outlast.plugins._deployment.operators.cloudnative import SYNCHRONOUS, CloudNativeCluster
-from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.operators.patroni import PatroniOperatedCluster
-from outlast.plugins._deployment.operators.zalando import ZalandoCluster
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule
-from outlast.plugins.kubernetes._rules.checks import (
+from outlast._internal.review.rules.kubernetes.checks import (
     MORE_INSTANCES,
     USUAL_WORDS,
     ManifestCheck,

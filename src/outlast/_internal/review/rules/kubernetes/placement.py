@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.operators.placement import NODE_KEY, ZONE_KEY
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.kubernetes._rules.checks import (
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.deployment.operators.placement import NODE_KEY, ZONE_KEY
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.kubernetes.checks import (
     MORE_INSTANCES,
     USUAL_WORDS,
     ManifestCheck,

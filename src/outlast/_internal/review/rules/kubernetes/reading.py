@@ -7,17 +7,17 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from outlast.history.wording import joined, plural
-from outlast.plugins._deployment.discovery.unreviewable.steps import REVIEW_INPUT, argument
-from outlast.plugins._deployment.formats.hba import REPLICATION, include_of, parse_rule
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.operators.crunchy import CrunchyCluster
-from outlast.plugins._deployment.operators.resource import UnknownCause, UnknownValueError, WrongTypeError
-from outlast.plugins._deployment.operators.zalando import ZalandoCluster
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule
-from outlast.plugins.kubernetes._rules.checks import ManifestCheck, manifest_example, obstacles
+from outlast._internal.base.wording import joined, plural
+from outlast._internal.deployment.formats.hba import REPLICATION, include_of, parse_rule
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.deployment.operators.crunchy import CrunchyCluster
+from outlast._internal.deployment.operators.resource import UnknownCause, UnknownValueError, WrongTypeError
+from outlast._internal.deployment.operators.zalando import ZalandoCluster
+from outlast._internal.review.rule import Problem, ReviewRule
+from outlast._internal.review.rules.kubernetes.checks import ManifestCheck, manifest_example, obstacles
+from outlast._internal.review.unreviewable.steps import REVIEW_INPUT, argument
 
 _KEYS_SHOWN: Final = 3
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment._rules.shared import SLOTS_UNLIMITED
-from outlast.plugins._deployment.formats.conf_units import as_number
-from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule
-from outlast.plugins.kubernetes._rules.checks import ManifestCheck, manifest_example
+from outlast._internal.deployment.formats.conf_units import as_number
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.review.rule import Problem, ReviewRule
+from outlast._internal.review.rules.deployment.shared import SLOTS_UNLIMITED
+from outlast._internal.review.rules.kubernetes.checks import ManifestCheck, manifest_example
 
 _WAL_LIMITS: Final = ("max_wal_size", "wal_keep_size", "max_slot_wal_keep_size")
 _USUAL_WAL_BYTES: Final = 1 << 30

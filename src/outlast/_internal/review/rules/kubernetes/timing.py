@@ -7,18 +7,18 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
-from outlast.history.wording import joined
-from outlast.plugins._deployment._rules.shared import PATRONI_TIMING
-from outlast.plugins._deployment.model.patroni_dynamic import effective_timing
-from outlast.plugins._deployment.operators.cloudnative import (
+from outlast._internal.base.wording import joined
+from outlast._internal.deployment.model.patroni_dynamic import effective_timing
+from outlast._internal.deployment.operators.cloudnative import (
     NODE_LOSS_NOTICED_S,
     STATUS_TIMEOUT_S,
     CloudNativeCluster,
 )
-from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.operators.patroni import PatroniOperatedCluster
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule
-from outlast.plugins.kubernetes._rules.checks import ManifestCheck, manifest_example
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.deployment.operators.patroni import PatroniOperatedCluster
+from outlast._internal.review.rule import Problem, ReviewRule
+from outlast._internal.review.rules.deployment.shared import PATRONI_TIMING
+from outlast._internal.review.rules.kubernetes.checks import ManifestCheck, manifest_example
 
 _LONG_WAIT_S: Final = 60
 _EARLIER_FAILOVER: Final = "A shorter disturbance then causes a failover."

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.history.wording import plural
-from outlast.plugins._deployment.formats.conf_units import as_boolean, as_number
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.operators.cloudnative import OBJECT_STORE, SYNCHRONOUS, CloudNativeCluster
-from outlast.plugins._deployment.operators.cluster import OperatedCluster
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule
-from outlast.plugins.kubernetes._rules.checks import ManifestCheck, manifest_example
+from outlast._internal.base.wording import plural
+from outlast._internal.deployment.formats.conf_units import as_boolean, as_number
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.operators.cloudnative import OBJECT_STORE, SYNCHRONOUS, CloudNativeCluster
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.review.rule import Problem, ReviewRule
+from outlast._internal.review.rules.kubernetes.checks import ManifestCheck, manifest_example
 
 _FIXED_PARAMETERS: Final = {
     "synchronous_standby_names": "Use spec.postgresql.synchronous instead",

@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.postgres._archive_commands import stores_nothing
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.postgres.archive_commands import stores_nothing
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _ALWAYS_FAILS: Final = re.compile(r"(\S*/)?false\b[^|;]*|exit [1-9]\d*|True|False|on|off")
 """Matches an ``archive_command`` that can never succeed.

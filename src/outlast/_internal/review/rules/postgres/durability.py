@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from outlast.plugins._deployment._rules.shared import (
+from outlast._internal.deployment.formats.standby_names import standby_names
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.parameters import ServerParameters
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import (
     BLOCKED_WRITES,
     COMMIT_SKIPS_STANDBY,
     NO_SPARE_SYNC_STANDBY,
     SPARE_STANDBY_FIRST,
 )
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.parameters import ServerParameters
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.postgres.servers._standby_names import standby_names
 
 
 @ReviewRule(

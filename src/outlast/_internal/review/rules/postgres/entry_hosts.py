@@ -9,13 +9,13 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from outlast.plugins._deployment.formats.pgbouncer import secret_form
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.admission import asks_for_password
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.haproxy import HaproxyConfig, setting_at
-from outlast.plugins._deployment.model.pgbouncer import PgbouncerConfig, PooledDatabase
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.formats.pgbouncer import secret_form
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.admission import asks_for_password
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.haproxy import HaproxyConfig, setting_at
+from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig, PooledDatabase
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _POOLERS: Final = "*/etc/pgbouncer/pgbouncer.ini"
 _PRIMARY: Final = "the primary"

@@ -6,13 +6,13 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from outlast.plugins._deployment.formats.hba import REPLICATION
-from outlast.plugins._deployment.formats.hba_editing import repair_rule
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.admission import parse_hba, refusal, remote_refusal
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.parameters import ServerParameters
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.formats.hba import REPLICATION
+from outlast._internal.deployment.formats.hba_editing import repair_rule
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.admission import parse_hba, refusal, remote_refusal
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.parameters import ServerParameters
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _LAST_WITH_OLD_OPTIONS: Final = 13
 """The last PostgreSQL version that accepts ``clientcert=1``."""

@@ -7,14 +7,14 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from outlast.plugins._deployment._rules.shared import MISSPELT_KEY
-from outlast.plugins._deployment.formats.addresses import is_address
-from outlast.plugins._deployment.formats.keepalived import with_argument, with_first_statement
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.keepalived import VrrpInstance, number_of
-from outlast.plugins._deployment.review.comparing import differing, misspelt
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.formats.addresses import is_address
+from outlast._internal.deployment.formats.keepalived import with_argument, with_first_statement
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.keepalived import VrrpInstance, number_of
+from outlast._internal.review.comparing import differing, misspelt
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import MISSPELT_KEY
 
 _KEYWORDS: Final = (
     *("interface", "virtual_router_id", "priority", "advert_int", "virtual_ipaddress", "track_script"),

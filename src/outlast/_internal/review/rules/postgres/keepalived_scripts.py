@@ -8,10 +8,10 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Final
 
-from outlast.plugins._deployment.commands import code_of, invocations
-from outlast.plugins._deployment.formats.keepalived import with_block_above
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.keepalived import (
+from outlast._internal.deployment.commands import code_of, invocations
+from outlast._internal.deployment.formats.keepalived import with_block_above
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.keepalived import (
     OWNER_PRIORITY,
     KeepalivedConfig,
     TrackedScript,
@@ -19,7 +19,7 @@ from outlast.plugins._deployment.model.keepalived import (
     VrrpScript,
     number_of,
 )
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _FILES: Final = "*/etc/keepalived/keepalived.conf"
 _SCRIPT_LINE: Final = '    script "/etc/keepalived/check-haproxy.sh"'

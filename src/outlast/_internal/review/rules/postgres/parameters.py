@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment._rules.shared import LISTEN_ADDRESS, SYNTAX
-from outlast.plugins._deployment.formats.conf import has_placeholder
-from outlast.plugins._deployment.formats.settings import MANIFEST
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.parameter_types import is_newer_than_table, parameter_types
-from outlast.plugins._deployment.model.parameters import ServerParameters
-from outlast.plugins._deployment.review.comparing import closest
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.postgres.servers._standby_names import is_valid_list
+from outlast._internal.deployment.formats.conf import has_placeholder
+from outlast._internal.deployment.formats.settings import MANIFEST
+from outlast._internal.deployment.formats.standby_names import is_valid_list
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.parameter_types import is_newer_than_table, parameter_types
+from outlast._internal.deployment.model.parameters import ServerParameters
+from outlast._internal.review.comparing import closest
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import LISTEN_ADDRESS, SYNTAX
 
 _FORMER_NAMES: Final = ("sort_mem", "vacuum_mem", "ssl_ecdh_curve")
 """Obsolete parameter names that PostgreSQL still accepts as aliases. Source: map_old_guc_names in guc.c."""

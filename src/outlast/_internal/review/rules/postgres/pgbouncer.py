@@ -9,19 +9,19 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from outlast.plugins._deployment._rules.shared import SYNTAX
-from outlast.plugins._deployment.formats.conf import has_placeholder
-from outlast.plugins._deployment.formats.pgbouncer import (
+from outlast._internal.deployment.formats.conf import has_placeholder
+from outlast._internal.deployment.formats.pgbouncer import (
     GENERAL,
     comment_after_options,
     with_comment_above,
     with_general_setting,
 )
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.pgbouncer import PgbouncerConfig
-from outlast.plugins._deployment.model.pgbouncer_values import TYPED_SETTINGS, expected_instead
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig
+from outlast._internal.deployment.model.pgbouncer_values import TYPED_SETTINGS, expected_instead
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import SYNTAX
 
 _FILES: Final = "*/etc/pgbouncer/pgbouncer.ini"
 _DATABASE: Final = "* = host=127.0.0.1 port=5432"

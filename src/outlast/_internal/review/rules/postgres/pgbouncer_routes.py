@@ -10,13 +10,13 @@ from collections.abc import Iterator
 from pathlib import PurePath
 from typing import Final
 
-from outlast.plugins._deployment.commands import code_of
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.haproxy import HaproxyConfig
-from outlast.plugins._deployment.model.nodes import DatabaseNode
-from outlast.plugins._deployment.model.pgbouncer import PgbouncerConfig, PooledDatabase
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.postgres._rules.haproxy.nodes import candidates, is_main
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.haproxy import HaproxyConfig
+from outlast._internal.deployment.model.nodes import DatabaseNode
+from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig, PooledDatabase
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.postgres.haproxy.nodes import candidates, is_main
 
 _DATABASE: Final = "* = host=127.0.0.1 port=5432"
 _LOOPBACK: Final = re.compile(r"localhost|127\.[\d.]+|::1")

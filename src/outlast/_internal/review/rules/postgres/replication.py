@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from itertools import permutations
 from typing import Final
 
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.parameters import ServerParameters
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.parameters import ServerParameters
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _STANDBY_LIMITS: Final = (
     "max_connections",

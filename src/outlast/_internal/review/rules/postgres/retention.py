@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment._rules.shared import SLOTS_UNLIMITED
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.parameters import ServerParameters
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.parameters import ServerParameters
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import SLOTS_UNLIMITED
 
 _SLOT_LIMIT_SINCE: Final = 13
 _LOGICAL: Final = ("postgresql.conf", "wal_level = replica", "wal_level = logical")

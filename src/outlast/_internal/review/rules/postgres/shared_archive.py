@@ -7,11 +7,11 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.nodes import DatabaseNode
-from outlast.plugins._deployment.model.parameters import ServerParameters
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.postgres._archive_commands import stores_nothing
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.nodes import DatabaseNode
+from outlast._internal.deployment.model.parameters import ServerParameters
+from outlast._internal.postgres.archive_commands import stores_nothing
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _DIRECTORY: Final = re.compile(r"""(?<![^\s:="'<>])(/[\w./-]+)/%f""")
 _STANZA: Final = re.compile(r"--stanza[= ]([\w.-]+)")

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _LONG_TIMEOUT_S: Final = 100
 

@@ -9,13 +9,13 @@ from collections.abc import Iterator
 from itertools import permutations, product
 from typing import Final
 
-from outlast.plugins._deployment.formats.hba import REPLICATION, HbaRule
-from outlast.plugins._deployment.formats.pgbouncer import secret_form
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.admission import parse_hba, refusal
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.pgbouncer import PgbouncerConfig
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.formats.hba import REPLICATION, HbaRule
+from outlast._internal.deployment.formats.pgbouncer import secret_form
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.admission import parse_hba, refusal
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _DROP_IN: Final = "etc/systemd/system/pgbouncer.service.d/restart.conf"
 _RESTARTS: Final = "[Service]\nRestart=on-failure"

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.clock import now_ns
-from outlast.history.op import NONE
-from outlast.workloads.base import Invocation, Options, Txn
-from outlast.workloads.parameters import Parameter, small_int
-from outlast.workloads.routed import RoutedWorkload
+from outlast._internal.base.clock import now_ns
+from outlast._internal.drill.workloads.base import Invocation, Options, Txn
+from outlast._internal.drill.workloads.parameters import Parameter, small_int
+from outlast._internal.drill.workloads.routed import RoutedWorkload
+from outlast._internal.results.history.op import NONE
 
 VALUES: Final = 5
 """The number of distinct values. It is small, so that a compare-and-set often finds the expected value."""

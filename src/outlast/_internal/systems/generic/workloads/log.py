@@ -17,11 +17,11 @@ from typing import Any, ClassVar
 
 import numpy as np
 
-from outlast.history.op import I64
-from outlast.workloads.base import Invocation, Options, unique_number
-from outlast.workloads.parameters import Parameter, small_int
-from outlast.workloads.protocol_client import Contents
-from outlast.workloads.routed import RoutedWorkload
+from outlast._internal.drill.workloads.base import Invocation, Options, unique_number
+from outlast._internal.drill.workloads.parameters import Parameter, small_int
+from outlast._internal.drill.workloads.protocol_client import Contents
+from outlast._internal.drill.workloads.routed import RoutedWorkload
+from outlast._internal.results.history.op import I64
 
 
 @dataclass(frozen=True, slots=True)

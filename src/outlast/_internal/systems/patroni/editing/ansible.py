@@ -6,22 +6,28 @@ from collections.abc import Iterator, Sequence
 
 from pydantic import JsonValue
 
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.yaml_editing import mappings_in, with_values
-from outlast.plugins.patroni.editing._changes import parameter_checks
-from outlast.plugins.patroni.editing._restarts import restart_postgresql, with_ctl_config
-from outlast.plugins.patroni.editing.files import (
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.yaml_editing import mappings_in, with_values
+from outlast._internal.postgres.editing.editor import (
+    ConfigEditor,
+    SettingsChange,
+    Texts,
+    plain_value,
+    untested,
+)
+from outlast._internal.postgres.editing.postgresql_conf import needs_restart
+from outlast._internal.systems.patroni.editing.changes import parameter_checks
+from outlast._internal.systems.patroni.editing.files import (
     BOOTSTRAP_DCS,
     PatroniEditor,
     dynamic_settings,
     node_settings,
     placed,
 )
-from outlast.plugins.patroni.importers.ansible import is_ini
-from outlast.plugins.patroni.importers.inventory import RENDERED
-from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value, untested
-from outlast.plugins.postgres.editing.postgresql_conf import needs_restart
+from outlast._internal.systems.patroni.editing.restarts import restart_postgresql, with_ctl_config
+from outlast._internal.systems.patroni.importers.ansible import is_ini
+from outlast._internal.systems.patroni.importers.inventory import RENDERED
 
 _WATCHDOG_MODE = ("watchdog", "mode")
 

@@ -11,16 +11,16 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.document import dotted
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import Source
-from outlast.plugins.patroni.editing._restarts import restart_postgresql
-from outlast.plugins.patroni.settings import DYNAMIC_KEYS
-from outlast.plugins.patroni.umask import kept_umask
-from outlast.plugins.postgres.editing._parameters import flush_steps
-from outlast.plugins.postgres.editing.editor import PARAMETERS, SettingsChange, option_value, plain_value
-from outlast.plugins.postgres.editing.postgresql_conf import needs_restart
-from outlast.plugins.postgres.importers.kubernetes import lookup
+from outlast._internal.base.config.document import dotted
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.postgres.editing.editor import PARAMETERS, SettingsChange, option_value, plain_value
+from outlast._internal.postgres.editing.parameters import flush_steps
+from outlast._internal.postgres.editing.postgresql_conf import needs_restart
+from outlast._internal.systems.patroni.editing.restarts import restart_postgresql
+from outlast._internal.systems.patroni.settings import DYNAMIC_KEYS
+from outlast._internal.systems.patroni.umask import kept_umask
+from outlast._internal.translate.kubernetes import lookup
 
 _STREAMING: Final = "Check that every standby is streaming without lag: patronictl list"
 _NEW_SLOTS: Final = "Writes pause briefly while a synchronous standby reconnects to use its slot."

@@ -8,12 +8,16 @@ from functools import partial
 from textwrap import dedent, indent
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.plugins.compose.editing import recreate_step
-from outlast.plugins.patroni.editing._changes import enables_watchdog, parameter_checks, shared_and_own
-from outlast.plugins.patroni.editing._restarts import with_ctl_config
-from outlast.plugins.patroni.editing.files import PatroniEditor
-from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, untested
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, untested
+from outlast._internal.systems.patroni.editing.changes import (
+    enables_watchdog,
+    parameter_checks,
+    shared_and_own,
+)
+from outlast._internal.systems.patroni.editing.files import PatroniEditor
+from outlast._internal.systems.patroni.editing.restarts import with_ctl_config
+from outlast._internal.translate.compose.editing import recreate_step
 
 _BLOCK: Final = re.compile(
     r"^( *)(\S.*: +(?:&\S+ +)?\|[-+]? *\n)((?: *\n)*(\1 +).*(?:\n+\4.*)*)", re.MULTILINE

@@ -12,30 +12,30 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.document import dotted
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.yaml_editing import with_values
-from outlast.plugins.patroni.editing._changes import dynamic_settings as dynamic_settings
-from outlast.plugins.patroni.editing._changes import edit_config as edit_config
-from outlast.plugins.patroni.editing._changes import (
-    enables_watchdog,
-    overridden,
-    parameter_checks,
-    shared_and_own,
-)
-from outlast.plugins.patroni.editing._changes import node_settings as node_settings
-from outlast.plugins.patroni.editing._changes import node_tags as node_tags
-from outlast.plugins.patroni.editing._changes import placed as placed
-from outlast.plugins.patroni.editing._changes import value_at as value_at
-from outlast.plugins.patroni.editing._restarts import restart_patroni, with_ctl_config
-from outlast.plugins.postgres.editing.editor import (
+from outlast._internal.base.config.document import dotted
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.yaml_editing import with_values
+from outlast._internal.postgres.editing.editor import (
     ConfigEditor,
     SettingsChange,
     Texts,
     option_value,
     untested,
 )
+from outlast._internal.systems.patroni.editing.changes import dynamic_settings as dynamic_settings
+from outlast._internal.systems.patroni.editing.changes import edit_config as edit_config
+from outlast._internal.systems.patroni.editing.changes import (
+    enables_watchdog,
+    overridden,
+    parameter_checks,
+    shared_and_own,
+)
+from outlast._internal.systems.patroni.editing.changes import node_settings as node_settings
+from outlast._internal.systems.patroni.editing.changes import node_tags as node_tags
+from outlast._internal.systems.patroni.editing.changes import placed as placed
+from outlast._internal.systems.patroni.editing.changes import value_at as value_at
+from outlast._internal.systems.patroni.editing.restarts import restart_patroni, with_ctl_config
 
 BOOTSTRAP_DCS: Final[Path] = ("bootstrap", "dcs")
 WATCHDOG_DEVICE: Final = untested(

@@ -7,13 +7,11 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.document import dotted
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment.formats.yaml_editing import mappings_in, with_values
-from outlast.plugins.patroni.editing.files import dynamic_settings, node_settings, placed, value_at
-from outlast.plugins.patroni.importers import cloudnative, pgo_values
-from outlast.plugins.postgres.editing.editor import (
+from outlast._internal.base.config.document import dotted
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.yaml_editing import mappings_in, with_values
+from outlast._internal.postgres.editing.editor import (
     PARAMETERS,
     ConfigEditor,
     SettingsChange,
@@ -22,6 +20,8 @@ from outlast.plugins.postgres.editing.editor import (
     plain_value,
     untested,
 )
+from outlast._internal.systems.patroni.editing.files import dynamic_settings, node_settings, placed, value_at
+from outlast._internal.systems.patroni.importers import cloudnative, pgo_values
 
 _CRUNCHY_TIMING: Final[Mapping[Path, str]] = {
     ("ttl",): "leaderLeaseDurationSeconds",

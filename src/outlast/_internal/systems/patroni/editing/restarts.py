@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.plugins.patroni.settings import may_lead, member_tags
-from outlast.plugins.postgres.editing.editor import untested
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.postgres.editing.editor import untested
+from outlast._internal.systems.patroni.settings import may_lead, member_tags
 
 _EACH_STANDBY: Final = "On each standby in turn, restart {}, and wait until the standby streams again"
 _RESTART_PATRONI: Final = "systemctl restart UNIT"

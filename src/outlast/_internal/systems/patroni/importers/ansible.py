@@ -9,22 +9,22 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.document import Document, Place
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import At, is_secret
-from outlast.plugins._deployment.formats.ansible import HOSTS_MAX as HOSTS_MAX
-from outlast.plugins._deployment.formats.ansible import VAULT as VAULT
-from outlast.plugins._deployment.formats.ansible import Group as Group
-from outlast.plugins._deployment.formats.ansible import Inventory as Inventory
-from outlast.plugins._deployment.formats.ansible import Variable as Variable
-from outlast.plugins._deployment.formats.ansible import Variables as Variables
-from outlast.plugins._deployment.formats.ansible import file_variables as file_variables
-from outlast.plugins._deployment.formats.ansible import is_ini as is_ini
-from outlast.plugins._deployment.formats.ansible import read_variables as read_variables
-from outlast.plugins.postgres.importers._harmless import is_password
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.postgres import why_no_user
-from outlast.plugins.postgres.importers.walk import Walk
+from outlast._internal.base.config.document import Document, Place
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import At, is_secret
+from outlast._internal.deployment.formats.ansible import HOSTS_MAX as HOSTS_MAX
+from outlast._internal.deployment.formats.ansible import VAULT as VAULT
+from outlast._internal.deployment.formats.ansible import Group as Group
+from outlast._internal.deployment.formats.ansible import Inventory as Inventory
+from outlast._internal.deployment.formats.ansible import Variable as Variable
+from outlast._internal.deployment.formats.ansible import Variables as Variables
+from outlast._internal.deployment.formats.ansible import file_variables as file_variables
+from outlast._internal.deployment.formats.ansible import is_ini as is_ini
+from outlast._internal.deployment.formats.ansible import read_variables as read_variables
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.harmless import is_password
+from outlast._internal.translate.postgres import why_no_user
+from outlast._internal.translate.walk import Walk
 
 _DATABASE: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}")
 _REFERENCE: Final = re.compile(r"\{\{\s*(\w+)\s*(?:\|\s*(?:int|bool|string)\s*)*\}\}")

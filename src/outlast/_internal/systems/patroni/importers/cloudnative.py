@@ -9,11 +9,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.importers.base import At, shown
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, ChartImporter, Values, keys_of
-from outlast.plugins.postgres.importers.kubernetes import (
+from outlast._internal.base.config.importers.base import At, shown
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.helm import CHART_DEFAULT, ChartImporter, Values, keys_of
+from outlast._internal.translate.kubernetes import (
     flag,
     take_owner,
     take_pods,
@@ -21,9 +21,9 @@ from outlast.plugins.postgres.importers.kubernetes import (
     warn_of_replica,
     whole_number,
 )
-from outlast.plugins.postgres.importers.postgres import take_hba, take_parameters
-from outlast.plugins.postgres.importers.synchronous import take_sync
-from outlast.plugins.postgres.importers.walk import Walk
+from outlast._internal.translate.postgres import take_hba, take_parameters
+from outlast._internal.translate.synchronous import take_sync
+from outlast._internal.translate.walk import Walk
 
 _DEFAULT: Final = "CloudNativePG's default"
 _PARAMETERS: Final = {

@@ -11,29 +11,29 @@ from dataclasses import replace
 from textwrap import dedent
 from typing import Final
 
-from outlast.config.formats.templates import ANY_PLACEHOLDER
-from outlast.config.importers.base import At, Source, shown
-from outlast.config.importers.importer import ReadsNodes
-from outlast.config.importers.registry import IMPORTERS
-from outlast.errors import ConfigError
-from outlast.plugins._deployment.formats.addresses import host_and_port, is_address
-from outlast.plugins._deployment.formats.etcd import option_name
-from outlast.plugins._deployment.formats.hba import REPLICATION
-from outlast.plugins._deployment.formats.values import words_of
-from outlast.plugins.compose.importer._roles import MANAGED, ContainerRole
-from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.readers import ContainerCluster
-from outlast.plugins.compose.importer.shell import embedded, runs
-from outlast.plugins.compose.importer.variables import Text
-from outlast.plugins.patroni.importers._duplicate_keys import last_key_wins
-from outlast.plugins.patroni.importers._etcd import options_in, take_etcd_options
-from outlast.plugins.patroni.importers._quoted_tags import with_quoted_tags
-from outlast.plugins.patroni.importers.patroni import read_patroni
-from outlast.plugins.postgres.importers._records import NeededLogin
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name
-from outlast.plugins.postgres.importers.evidence import Fact, Precedence
-from outlast.plugins.postgres.importers.postgres import note_unfilled_version
-from outlast.plugins.postgres.importers.walk import Walk
+from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
+from outlast._internal.base.config.importers.base import At, Source, shown
+from outlast._internal.base.config.importers.importer import ReadsNodes
+from outlast._internal.base.config.importers.registry import IMPORTERS
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.roles import MANAGED, ContainerRole
+from outlast._internal.deployment.compose.shell import embedded, runs
+from outlast._internal.deployment.compose.variables import Text
+from outlast._internal.deployment.formats.addresses import host_and_port, is_address
+from outlast._internal.deployment.formats.etcd import option_name
+from outlast._internal.deployment.formats.hba import REPLICATION
+from outlast._internal.deployment.formats.values import words_of
+from outlast._internal.systems.patroni.importers.duplicate_keys import last_key_wins
+from outlast._internal.systems.patroni.importers.etcd import options_in, take_etcd_options
+from outlast._internal.systems.patroni.importers.patroni import read_patroni
+from outlast._internal.systems.patroni.importers.quoted_tags import with_quoted_tags
+from outlast._internal.translate.compose.readers import ContainerCluster
+from outlast._internal.translate.draft import Draft, DraftNode, cluster_name
+from outlast._internal.translate.evidence import Fact, Precedence
+from outlast._internal.translate.postgres import note_unfilled_version
+from outlast._internal.translate.records import NeededLogin
+from outlast._internal.translate.walk import Walk
 
 _PROGRAM: Final = r"patroni(?:\.py)?|launch\.sh"
 _NODE_VARIABLE: Final = re.compile(

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from outlast.config.document import Document
-from outlast.config.importers.base import At, Source, shown
-from outlast.plugins.postgres.importers.draft import Draft
+from outlast._internal.base.config.document import Document
+from outlast._internal.base.config.importers.base import At, Source, shown
+from outlast._internal.translate.draft import Draft
 
 
 def last_key_wins(source: Source, draft: Draft) -> Document:

@@ -11,20 +11,20 @@ from typing import Final
 from patroni.utils import parse_bool, parse_int
 from pydantic import JsonValue
 
-from outlast.config.importers.base import At, shown
-from outlast.plugins._deployment.model.patroni_dynamic import DEFAULT_TIMING, effective_timing
-from outlast.plugins.etcd.section import ELECTION, OPTIONS
-from outlast.plugins.patroni.importers.servers import (
+from outlast._internal.base.config.importers.base import At, shown
+from outlast._internal.deployment.model.patroni_dynamic import DEFAULT_TIMING, effective_timing
+from outlast._internal.systems.etcd.section import ELECTION, OPTIONS
+from outlast._internal.systems.patroni.importers.servers import (
     hand_set_sync,
     is_template,
     live_config,
     retract_sync,
     shared_section,
 )
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.synchronous import take_sync
-from outlast.plugins.postgres.importers.walk import Mapped, Walk
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.synchronous import take_sync
+from outlast._internal.translate.walk import Mapped, Walk
 
 _NUMBERS: Final = (
     *("maximum_lag_on_failover", "maximum_lag_on_syncnode", "max_timelines_history"),

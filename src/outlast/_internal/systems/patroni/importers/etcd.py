@@ -9,18 +9,18 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from outlast.config.importers.base import At, Source, shown
-from outlast.history.wording import plural
-from outlast.plugins._deployment.formats.addresses import WILDCARDS, host_and_port, machine_of
-from outlast.plugins._deployment.formats.etcd import TYPICAL_OPTIONS, is_configuration_file, option_name
-from outlast.plugins._deployment.formats.options import statements_in
-from outlast.plugins._deployment.formats.values import words_of
-from outlast.plugins.etcd.section import OPTIONS
-from outlast.plugins.patroni.importers._duplicate_keys import last_key_wins
-from outlast.plugins.postgres.importers._harmless import is_volatile
-from outlast.plugins.postgres.importers._other_files import note_unread
-from outlast.plugins.postgres.importers._topology import may_reach, nodes_on
-from outlast.plugins.postgres.importers.draft import Draft
+from outlast._internal.base.config.importers.base import At, Source, shown
+from outlast._internal.base.wording import plural
+from outlast._internal.deployment.formats.addresses import WILDCARDS, host_and_port, machine_of
+from outlast._internal.deployment.formats.etcd import TYPICAL_OPTIONS, is_configuration_file, option_name
+from outlast._internal.deployment.formats.options import statements_in
+from outlast._internal.deployment.formats.values import words_of
+from outlast._internal.systems.etcd.section import OPTIONS
+from outlast._internal.systems.patroni.importers.duplicate_keys import last_key_wins
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.harmless import is_volatile
+from outlast._internal.translate.other_files import note_unread
+from outlast._internal.translate.topology import may_reach, nodes_on
 
 _HARMLESS: Final = re.compile(
     r"name|(data|wal)-dir|.*-urls|initial-cluster(-state|-token)?|log.*|debug|enable-(pprof|v2)|unsupported-arch"

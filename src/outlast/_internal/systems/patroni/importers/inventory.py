@@ -14,11 +14,11 @@ from typing import Final
 from patroni.utils import parse_bool
 from pydantic import JsonValue
 
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import At, Source, shown
-from outlast.plugins._deployment.formats.addresses import is_address
-from outlast.plugins._deployment.formats.values import switch
-from outlast.plugins.patroni.importers.ansible import (
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import At, Source, shown
+from outlast._internal.deployment.formats.addresses import is_address
+from outlast._internal.deployment.formats.values import switch
+from outlast._internal.systems.patroni.importers.ansible import (
     Inventory,
     RenderedWalk,
     Settings,
@@ -31,14 +31,14 @@ from outlast.plugins.patroni.importers.ansible import (
     take_application,
     warn_if_hosts_differ,
 )
-from outlast.plugins.patroni.importers.dynamic import dynamic, warn_standby_cluster
-from outlast.plugins.patroni.importers.patroni import take_tag, take_watchdog
-from outlast.plugins.patroni.importers.servers import local_section
-from outlast.plugins.patroni.importers.stores import warn_replaced_store
-from outlast.plugins.postgres.importers.draft import Draft, cluster_name
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.pgbouncer import pgbouncer_defaults
-from outlast.plugins.postgres.importers.postgres import take_hba, take_version
+from outlast._internal.systems.patroni.importers.dynamic import dynamic, warn_standby_cluster
+from outlast._internal.systems.patroni.importers.patroni import take_tag, take_watchdog
+from outlast._internal.systems.patroni.importers.servers import local_section
+from outlast._internal.systems.patroni.importers.stores import warn_replaced_store
+from outlast._internal.translate.draft import Draft, cluster_name
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.pgbouncer import pgbouncer_defaults
+from outlast._internal.translate.postgres import take_hba, take_version
 
 GROUPS: Final = (
     *("etcd_cluster", "consul_instances", "balancers"),

@@ -11,16 +11,16 @@ from collections.abc import Collection
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.document import Document
-from outlast.config.importers.base import At, Source, shown
-from outlast.plugins.patroni.importers import cloudnative
-from outlast.plugins.patroni.importers.dynamic import dynamic
-from outlast.plugins.patroni.importers.patroni import initdb
-from outlast.plugins.patroni.importers.servers import hba, shared_section
-from outlast.plugins.postgres.importers._harmless import KUBERNETES_HARMLESS
-from outlast.plugins.postgres.importers.draft import Draft, cluster_name
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.kubernetes import (
+from outlast._internal.base.config.document import Document
+from outlast._internal.base.config.importers.base import At, Source, shown
+from outlast._internal.systems.patroni.importers import cloudnative
+from outlast._internal.systems.patroni.importers.dynamic import dynamic
+from outlast._internal.systems.patroni.importers.patroni import initdb
+from outlast._internal.systems.patroni.importers.servers import hba, shared_section
+from outlast._internal.translate.draft import Draft, cluster_name
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.harmless import KUBERNETES_HARMLESS
+from outlast._internal.translate.kubernetes import (
     KUBERNETES_ONLY,
     Resource,
     environment,
@@ -33,7 +33,7 @@ from outlast.plugins.postgres.importers.kubernetes import (
     warn_of_replica,
     whole_number,
 )
-from outlast.plugins.postgres.importers.walk import Walk
+from outlast._internal.translate.walk import Walk
 
 _CRUNCHY: Final = ("PostgresCluster", "PerconaPGCluster")
 _CLOUDNATIVE: Final = ("postgresql.cnpg.io/", "postgresql.k8s.enterprisedb.io/")

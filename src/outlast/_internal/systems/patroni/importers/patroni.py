@@ -11,35 +11,40 @@ from typing import Final
 from patroni.utils import parse_bool, parse_int
 from pydantic import JsonValue
 
-from outlast._secrets.suspects import may_hold_secret
-from outlast.config.document import Document
-from outlast.config.formats.templates import ANY_PLACEHOLDER
-from outlast.config.importers.base import Action, At, Source, shown
-from outlast.plugins._deployment.formats.addresses import host_and_port
-from outlast.plugins._deployment.formats.patroni import parse_watchdog_mode
-from outlast.plugins._deployment.formats.values import switch
-from outlast.plugins.patroni.importers._duplicate_keys import last_key_wins
-from outlast.plugins.patroni.importers._quoted_tags import warn_of_quoted_tag, with_quoted_tags
-from outlast.plugins.patroni.importers._wiring import check_wiring
-from outlast.plugins.patroni.importers.dynamic import KEYS, defaults, take_synchronous_mode
-from outlast.plugins.patroni.importers.dynamic import dynamic as dynamic
-from outlast.plugins.patroni.importers.dynamic import timing as timing
-from outlast.plugins.patroni.importers.servers import YOUR_PROGRAM, is_template, live_config, local_section
-from outlast.plugins.patroni.importers.servers import hba as hba
-from outlast.plugins.patroni.importers.show_config import is_dynamic_config, read_live_config
-from outlast.plugins.patroni.importers.stores import store as store
-from outlast.plugins.patroni.settings import PRIORITY_TAGS, SWITCH_TAGS, WATCHDOG_MARGIN_S
-from outlast.plugins.postgres.importers._harmless import SECRET_LEFT_OUT
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.postgres import (
+from outlast._internal.base.config.document import Document
+from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
+from outlast._internal.base.config.importers.base import Action, At, Source, shown
+from outlast._internal.base.secrets.suspects import may_hold_secret
+from outlast._internal.deployment.formats.addresses import host_and_port
+from outlast._internal.deployment.formats.patroni import parse_watchdog_mode
+from outlast._internal.deployment.formats.values import switch
+from outlast._internal.postgres.servers.access import REPLICATOR, SUPERUSER
+from outlast._internal.systems.patroni.importers.duplicate_keys import last_key_wins
+from outlast._internal.systems.patroni.importers.dynamic import KEYS, defaults, take_synchronous_mode
+from outlast._internal.systems.patroni.importers.dynamic import dynamic as dynamic
+from outlast._internal.systems.patroni.importers.dynamic import timing as timing
+from outlast._internal.systems.patroni.importers.quoted_tags import warn_of_quoted_tag, with_quoted_tags
+from outlast._internal.systems.patroni.importers.servers import (
+    YOUR_PROGRAM,
+    is_template,
+    live_config,
+    local_section,
+)
+from outlast._internal.systems.patroni.importers.servers import hba as hba
+from outlast._internal.systems.patroni.importers.show_config import is_dynamic_config, read_live_config
+from outlast._internal.systems.patroni.importers.stores import store as store
+from outlast._internal.systems.patroni.importers.wiring import check_wiring
+from outlast._internal.systems.patroni.settings import PRIORITY_TAGS, SWITCH_TAGS, WATCHDOG_MARGIN_S
+from outlast._internal.translate.draft import Draft, DraftNode, cluster_name
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.harmless import SECRET_LEFT_OUT
+from outlast._internal.translate.postgres import (
     nearest_major,
     note_unfilled_version,
     take_version,
     why_no_user,
 )
-from outlast.plugins.postgres.importers.walk import Walk
-from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
+from outlast._internal.translate.walk import Walk
 
 _NUMBER: Final = r"(9\.[0-6]|[12]\d(?:\.\d{1,2})?)"
 _PATH_VERSION: Final = re.compile(

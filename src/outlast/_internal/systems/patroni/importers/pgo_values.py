@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.document import Document
-from outlast.plugins.patroni.importers import operator
-from outlast.plugins.postgres.importers.draft import Draft, cluster_name
-from outlast.plugins.postgres.importers.evidence import Fact, Precedence
-from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, ChartImporter, Values
-from outlast.plugins.postgres.importers.kubernetes import Resource, lookup, take_pods, whole_number
-from outlast.plugins.postgres.importers.walk import Walk
+from outlast._internal.base.config.document import Document
+from outlast._internal.systems.patroni.importers import operator
+from outlast._internal.translate.draft import Draft, cluster_name
+from outlast._internal.translate.evidence import Fact, Precedence
+from outlast._internal.translate.helm import CHART_DEFAULT, ChartImporter, Values
+from outlast._internal.translate.kubernetes import Resource, lookup, take_pods, whole_number
+from outlast._internal.translate.walk import Walk
 
 _CRUNCHY_KEYS: Final = {
     "instanceReplicas",

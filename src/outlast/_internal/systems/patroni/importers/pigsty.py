@@ -13,9 +13,9 @@ from typing import Final
 from patroni.utils import parse_bool, parse_int
 from pydantic import JsonValue
 
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import At, Source, shown
-from outlast.plugins.patroni.importers.ansible import (
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import At, Source, shown
+from outlast._internal.systems.patroni.importers.ansible import (
     Inventory,
     RenderedWalk,
     Settings,
@@ -23,14 +23,14 @@ from outlast.plugins.patroni.importers.ansible import (
     take_application,
     warn_if_hosts_differ,
 )
-from outlast.plugins.patroni.importers.dynamic import dynamic, warn_standby_cluster
-from outlast.plugins.patroni.importers.patroni import take_watchdog
-from outlast.plugins.patroni.importers.servers import live_config
-from outlast.plugins.patroni.settings import WATCHDOG_MARGIN_S
-from outlast.plugins.postgres.importers.draft import Draft, cluster_name
-from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.pgbouncer import pgbouncer_defaults
-from outlast.plugins.postgres.importers.postgres import take_version
+from outlast._internal.systems.patroni.importers.dynamic import dynamic, warn_standby_cluster
+from outlast._internal.systems.patroni.importers.patroni import take_watchdog
+from outlast._internal.systems.patroni.importers.servers import live_config
+from outlast._internal.systems.patroni.settings import WATCHDOG_MARGIN_S
+from outlast._internal.translate.draft import Draft, cluster_name
+from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.pgbouncer import pgbouncer_defaults
+from outlast._internal.translate.postgres import take_version
 
 _DEFAULT: Final = "Pigsty's default"
 _TEMPLATES: Final = ("oltp.yml", "olap.yml", "tiny.yml", "crit.yml")

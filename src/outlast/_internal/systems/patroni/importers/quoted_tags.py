@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 
-from outlast.config.document import Document, dotted
-from outlast.config.importers.base import At, Source
-from outlast.plugins.patroni.settings import SWITCH_TAGS
-from outlast.plugins.postgres.importers.draft import Draft
+from outlast._internal.base.config.document import Document, dotted
+from outlast._internal.base.config.importers.base import At, Source
+from outlast._internal.systems.patroni.settings import SWITCH_TAGS
+from outlast._internal.translate.draft import Draft
 
 
 def with_quoted_tags(document: Document, source: Source, draft: Draft) -> Document:

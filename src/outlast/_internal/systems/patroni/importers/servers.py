@@ -13,16 +13,16 @@ from typing import Final
 from patroni.utils import parse_bool
 from pydantic import JsonValue
 
-from outlast.config.formats.base import Path
-from outlast.config.importers.base import At, shown
-from outlast.plugins.patroni.umask import kept_umask
-from outlast.plugins.postgres.importers.conf_file import included, read_conf
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Fact, Precedence
-from outlast.plugins.postgres.importers.postgres import take_hba, take_parameters
-from outlast.plugins.postgres.importers.synchronous import take_standby_names
-from outlast.plugins.postgres.importers.walk import Mapped, Walk
-from outlast.plugins.postgres.servers.access import REPLICATOR
+from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.importers.base import At, shown
+from outlast._internal.postgres.servers.access import REPLICATOR
+from outlast._internal.systems.patroni.umask import kept_umask
+from outlast._internal.translate.conf_file import included, read_conf
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.evidence import Fact, Precedence
+from outlast._internal.translate.postgres import take_hba, take_parameters
+from outlast._internal.translate.synchronous import take_standby_names
+from outlast._internal.translate.walk import Mapped, Walk
 
 LIVE_CLAIM: Final = 99
 """The score of ``patronictl show-config`` output (the live configuration) as evidence that Patroni is the manager.

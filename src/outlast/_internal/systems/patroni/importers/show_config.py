@@ -6,13 +6,13 @@ import re
 from collections.abc import Collection
 from typing import Final
 
-from outlast.config.document import Document
-from outlast.config.importers.base import Source
-from outlast.plugins.patroni.importers._wiring import record_rules
-from outlast.plugins.patroni.importers.dynamic import KEYS, defaults, dynamic
-from outlast.plugins.patroni.importers.servers import LIVE_CLAIM, live_config
-from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.walk import Walk
+from outlast._internal.base.config.document import Document
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.systems.patroni.importers.dynamic import KEYS, defaults, dynamic
+from outlast._internal.systems.patroni.importers.servers import LIVE_CLAIM, live_config
+from outlast._internal.systems.patroni.importers.wiring import record_rules
+from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.walk import Walk
 
 _OTHER_FILES: Final = ("scope", "name", "bootstrap", "restapi", "services", "kind", "system", "nodes", "all")
 

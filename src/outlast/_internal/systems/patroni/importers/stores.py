@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.importers.base import At
-from outlast.plugins._deployment.formats.addresses import LOOPBACK, host_and_port
-from outlast.plugins._deployment.formats.values import words_of
-from outlast.plugins.patroni.importers.servers import is_template
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode
-from outlast.plugins.postgres.importers.walk import Walk
+from outlast._internal.base.config.importers.base import At
+from outlast._internal.deployment.formats.addresses import LOOPBACK, host_and_port
+from outlast._internal.deployment.formats.values import words_of
+from outlast._internal.systems.patroni.importers.servers import is_template
+from outlast._internal.translate.draft import Draft, DraftNode
+from outlast._internal.translate.walk import Walk
 
 _MEMBER_KEYS: Final = {
     "consul": ("host", "url"),

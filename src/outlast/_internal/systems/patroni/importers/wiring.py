@@ -14,16 +14,16 @@ from typing import Final
 
 from patroni.utils import parse_bool
 
-from outlast.config.importers.base import shown
-from outlast.plugins._deployment.formats.addresses import WILDCARDS, host_and_port, machine_of
-from outlast.plugins._deployment.formats.hba import REPLICATION
-from outlast.plugins._deployment.formats.values import words_of
-from outlast.plugins.patroni.importers.servers import is_template, live_config
-from outlast.plugins.postgres.importers._harmless import is_volatile
-from outlast.plugins.postgres.importers._records import HbaRules, LoginOrigin, NeededLogin
-from outlast.plugins.postgres.importers._topology import may_reach
-from outlast.plugins.postgres.importers.draft import DraftNode
-from outlast.plugins.postgres.importers.walk import Walk
+from outlast._internal.base.config.importers.base import shown
+from outlast._internal.deployment.formats.addresses import WILDCARDS, host_and_port, machine_of
+from outlast._internal.deployment.formats.hba import REPLICATION
+from outlast._internal.deployment.formats.values import words_of
+from outlast._internal.systems.patroni.importers.servers import is_template, live_config
+from outlast._internal.translate.draft import DraftNode
+from outlast._internal.translate.harmless import is_volatile
+from outlast._internal.translate.records import HbaRules, LoginOrigin, NeededLogin
+from outlast._internal.translate.topology import may_reach
+from outlast._internal.translate.walk import Walk
 
 _PORTS: Final = {"postgresql": 5432, "restapi": 8008}
 _SHARED: Final = (

@@ -7,17 +7,17 @@ from collections.abc import Iterator
 from dataclasses import replace
 from ipaddress import ip_address, ip_network
 
-from outlast.plugins._deployment._rules.shared import (
+from outlast._internal.deployment.formats.addresses import is_address
+from outlast._internal.deployment.formats.settings import Edit, FileSetting
+from outlast._internal.deployment.model.admission import refusal
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.patroni import PatroniNode, user_name
+from outlast._internal.deployment.model.patroni_addresses import AddressFlaw, PatroniAddress
+from outlast._internal.review.comparing import repeated
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import (
     LISTEN_ADDRESS,
 )
-from outlast.plugins._deployment.formats.addresses import is_address
-from outlast.plugins._deployment.formats.settings import Edit, FileSetting
-from outlast.plugins._deployment.model.admission import refusal
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.patroni import PatroniNode, user_name
-from outlast.plugins._deployment.model.patroni_addresses import AddressFlaw, PatroniAddress
-from outlast.plugins._deployment.review.comparing import repeated
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
 
 
 def _flawed(deployment: Deployment, *flaws: AddressFlaw) -> Iterator[PatroniAddress]:

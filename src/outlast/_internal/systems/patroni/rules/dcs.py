@@ -7,14 +7,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.history.wording import plural
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.patroni import PatroniNode
-from outlast.plugins._deployment.model.patroni_local import DcsEndpoint
-from outlast.plugins._deployment.model.stores import PEER_PORTS, VoterList
-from outlast.plugins._deployment.review.comparing import differing
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.base.wording import plural
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.patroni import PatroniNode
+from outlast._internal.deployment.model.patroni_local import DcsEndpoint
+from outlast._internal.deployment.model.stores import PEER_PORTS, VoterList
+from outlast._internal.review.comparing import differing
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 ALL_ENDPOINTS: Final = "  hosts: 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379"
 _SECTION: Final = f"etcd3:\n{ALL_ENDPOINTS}"

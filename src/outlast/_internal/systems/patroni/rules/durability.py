@@ -6,20 +6,20 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.config.formats.templates import ANY_PLACEHOLDER
-from outlast.plugins._deployment._rules.shared import (
+from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
+from outlast._internal.deployment.formats.patroni import parse_bool
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.patroni import PatroniNode
+from outlast._internal.deployment.model.patroni_dynamic import (
+    PatroniDynamicConfig,
+)
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import (
     BLOCKED_WRITES,
     NO_SPARE_SYNC_STANDBY,
     SPARE_STANDBY_FIRST,
 )
-from outlast.plugins._deployment.formats.patroni import parse_bool
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.patroni import PatroniNode
-from outlast.plugins._deployment.model.patroni_dynamic import (
-    PatroniDynamicConfig,
-)
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.patroni._rules.examples import (
+from outlast._internal.systems.patroni.rules.examples import (
     ASYNCHRONOUS,
     dynamic_example,
     node_example,

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from outlast.plugins._deployment.formats.addresses import host_and_port
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.etcd import EtcdMember
-from outlast.plugins._deployment.model.patroni import PatroniNode
-from outlast.plugins._deployment.model.patroni_local import DcsEndpoint
-from outlast.plugins._deployment.releases import is_older
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.patroni._rules.dcs import ALL_ENDPOINTS, stated_endpoints
-from outlast.plugins.patroni._rules.etcd_members import ETCD_LISTEN, unreachable
+from outlast._internal.deployment.formats.addresses import host_and_port
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.etcd import EtcdMember
+from outlast._internal.deployment.model.patroni import PatroniNode
+from outlast._internal.deployment.model.patroni_local import DcsEndpoint
+from outlast._internal.deployment.releases import is_older
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.systems.patroni.rules.dcs import ALL_ENDPOINTS, stated_endpoints
+from outlast._internal.systems.patroni.rules.etcd_members import ETCD_LISTEN, unreachable
 
 
 def _connections(deployment: Deployment) -> Iterator[tuple[PatroniNode, DcsEndpoint, list[EtcdMember]]]:

@@ -7,17 +7,17 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from outlast.plugins._deployment._rules.shared import DUPLICATE_IDENTITY, MISSPELT_KEY, SYNTAX
-from outlast.plugins._deployment.formats.addresses import host_and_port
-from outlast.plugins._deployment.formats.etcd import SWITCHES, variable_name, with_option
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.etcd import DEFAULTS, EtcdMember
-from outlast.plugins._deployment.releases import is_older
-from outlast.plugins._deployment.review.comparing import differing, misspelt, repeated
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.patroni._rules.dcs import stated_endpoints
-from outlast.plugins.postgres.importers._harmless import is_volatile
+from outlast._internal.deployment.formats.addresses import host_and_port
+from outlast._internal.deployment.formats.etcd import SWITCHES, variable_name, with_option
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.etcd import DEFAULTS, EtcdMember
+from outlast._internal.deployment.releases import is_older
+from outlast._internal.review.comparing import differing, misspelt, repeated
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import DUPLICATE_IDENTITY, MISSPELT_KEY, SYNTAX
+from outlast._internal.systems.patroni.rules.dcs import stated_endpoints
+from outlast._internal.translate.harmless import is_volatile
 
 _VITAL_OPTIONS: Final = (
     *DEFAULTS,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.plugins._deployment.review.rule import RuleExample
+from outlast._internal.review.rule import RuleExample
 
 ASYNCHRONOUS: Final = ("db*.yml", "    synchronous_mode: true\n    synchronous_mode_strict: true\n", "")
 """An edit for ``RuleExample.given`` that turns synchronous mode off."""

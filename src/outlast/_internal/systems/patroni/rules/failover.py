@@ -5,18 +5,18 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from outlast.plugins._deployment._rules.shared import (
+from outlast._internal.deployment.formats.patroni import parse_bool
+from outlast._internal.deployment.formats.settings import Edit, FileSetting
+from outlast._internal.deployment.formats.yaml_editing import with_switch
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.patroni import PatroniNode
+from outlast._internal.deployment.patroni_releases import DYNAMIC_SETTINGS
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import (
     NEVER_PROMOTED,
     NO_CANDIDATE,
 )
-from outlast.plugins._deployment.formats.patroni import parse_bool
-from outlast.plugins._deployment.formats.settings import Edit, FileSetting
-from outlast.plugins._deployment.formats.yaml_editing import with_switch
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.patroni import PatroniNode
-from outlast.plugins._deployment.patroni_releases import DYNAMIC_SETTINGS
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.patroni._rules.examples import (
+from outlast._internal.systems.patroni.rules.examples import (
     dynamic_example,
     node_example,
 )

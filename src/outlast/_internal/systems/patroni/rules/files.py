@@ -7,18 +7,18 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.importers.base import Source
-from outlast.errors import ConfigError
-from outlast.plugins._deployment._rules.shared import (
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.settings import Edit, FileSetting
+from outlast._internal.deployment.formats.yaml import YamlLimitError, read_yaml
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.patroni_releases import IgnoredSetting
+from outlast._internal.deployment.releases import is_older
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import (
     SYNTAX,
 )
-from outlast.plugins._deployment.formats.settings import Edit, FileSetting
-from outlast.plugins._deployment.formats.yaml import YamlLimitError, read_yaml
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.patroni_releases import IgnoredSetting
-from outlast.plugins._deployment.releases import is_older
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.patroni._rules.examples import (
+from outlast._internal.systems.patroni.rules.examples import (
     by_host_example,
     dynamic_example,
 )

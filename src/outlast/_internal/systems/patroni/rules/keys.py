@@ -13,21 +13,21 @@ from functools import cache, partial
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.config.importers.base import Source
-from outlast.plugins._deployment._rules.shared import (
-    MISSPELT_KEY,
-)
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.formats.yaml import read_yaml
-from outlast.plugins._deployment.formats.yaml_editing import with_key_moved
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.parameter_types import parameter_types
-from outlast.plugins._deployment.model.patroni_dynamic import (
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.yaml import read_yaml
+from outlast._internal.deployment.formats.yaml_editing import with_key_moved
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.parameter_types import parameter_types
+from outlast._internal.deployment.model.patroni_dynamic import (
     SHARED_PARAMETERS,
 )
-from outlast.plugins._deployment.review.comparing import closest
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.patroni._rules.examples import (
+from outlast._internal.review.comparing import closest
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import (
+    MISSPELT_KEY,
+)
+from outlast._internal.systems.patroni.rules.examples import (
     dynamic_example,
 )
 

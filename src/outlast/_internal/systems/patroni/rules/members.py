@@ -6,19 +6,19 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from outlast.config.formats.templates import ANY_PLACEHOLDER
-from outlast.plugins._deployment._rules.shared import (
+from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.model.admission import parse_hba
+from outlast._internal.deployment.model.copies import comparable_value
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.patroni import PatroniNode
+from outlast._internal.deployment.model.patroni_local import ROLES
+from outlast._internal.deployment.releases import version_in
+from outlast._internal.review.comparing import differing, repeated
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import (
     DUPLICATE_IDENTITY,
 )
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.model.admission import parse_hba
-from outlast.plugins._deployment.model.copies import comparable_value
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.patroni import PatroniNode
-from outlast.plugins._deployment.model.patroni_local import ROLES
-from outlast.plugins._deployment.releases import version_in
-from outlast.plugins._deployment.review.comparing import differing, repeated
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
 
 
 @ReviewRule(

@@ -6,12 +6,12 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.formats.addresses import host_and_port, is_address
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.etcd import members_in
-from outlast.plugins._deployment.model.patroni import PatroniNode
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.patroni._rules.dcs import ALL_ENDPOINTS, stated_endpoints
+from outlast._internal.deployment.formats.addresses import host_and_port, is_address
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.etcd import members_in
+from outlast._internal.deployment.model.patroni import PatroniNode
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.systems.patroni.rules.dcs import ALL_ENDPOINTS, stated_endpoints
 
 _STAGING_NODE: Final = """\
 scope: staging

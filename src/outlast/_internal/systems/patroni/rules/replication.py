@@ -6,18 +6,18 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.config.formats.templates import ANY_PLACEHOLDER
-from outlast.plugins._deployment.formats.patroni import parse_bool, parse_int
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.patroni import PatroniNode
-from outlast.plugins._deployment.model.patroni_dynamic import (
+from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
+from outlast._internal.deployment.formats.patroni import parse_bool, parse_int
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.patroni import PatroniNode
+from outlast._internal.deployment.model.patroni_dynamic import (
     LEAST_PARAMETERS,
     SHARED_PARAMETERS,
     accepts_parameter,
 )
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.patroni._rules.examples import (
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.systems.patroni.rules.examples import (
     dynamic_example,
     node_example,
 )

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.config.formats.templates import ANY_PLACEHOLDER
-from outlast.plugins._deployment._rules.shared import PATRONI_TIMING
-from outlast.plugins._deployment.formats.patroni import parse_int
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.patroni_dynamic import (
+from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
+from outlast._internal.deployment.formats.patroni import parse_int
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.patroni_dynamic import (
     effective_timing,
 )
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule
-from outlast.plugins.patroni._rules.examples import (
+from outlast._internal.review.rule import Problem, ReviewRule
+from outlast._internal.review.rules.deployment.shared import PATRONI_TIMING
+from outlast._internal.systems.patroni.rules.examples import (
     ASYNCHRONOUS,
     dynamic_example,
 )

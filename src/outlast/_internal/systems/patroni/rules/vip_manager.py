@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from outlast.plugins._deployment._rules.shared import DUPLICATE_IDENTITY, SYNTAX
-from outlast.plugins._deployment.formats.options import has_placeholder
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.formats.yaml import YamlLimitError
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.patroni_local import PatroniLocalConfig
-from outlast.plugins._deployment.review.comparing import repeated
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.formats.options import has_placeholder
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.yaml import YamlLimitError
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.patroni_local import PatroniLocalConfig
+from outlast._internal.review.comparing import repeated
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import DUPLICATE_IDENTITY, SYNTAX
 
 
 def _watchers(deployment: Deployment) -> list[FileSettings]:

@@ -9,16 +9,16 @@ from collections.abc import Callable, Mapping
 from types import SimpleNamespace
 from typing import Any, cast
 
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import ClusterError
-from outlast.faults.targets import resolve
-from outlast.plugins.patroni.simulation.adapter.context import Context
-from outlast.plugins.patroni.simulation.adapter.daemon import Daemon
-from outlast.plugins.patroni.simulation.model.environment import ClusterModel
-from outlast.plugins.patroni.simulation.model.scheduler import VirtualProcess
-from outlast.plugins.patroni.simulation.model.world import World
-from outlast.systems.base import Cluster, ClusterView, NodeView, Role
-from outlast.workloads.config import CLIENT_HOST
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.drill.workloads.config import CLIENT_HOST
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView, NodeView, Role
+from outlast._internal.systems.patroni.simulation.adapter.context import Context
+from outlast._internal.systems.patroni.simulation.adapter.daemon import Daemon
+from outlast._internal.systems.patroni.simulation.model.environment import ClusterModel
+from outlast._internal.systems.patroni.simulation.model.scheduler import VirtualProcess
+from outlast._internal.systems.patroni.simulation.model.world import World
 
 
 class VirtualCluster:

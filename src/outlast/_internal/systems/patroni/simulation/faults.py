@@ -7,17 +7,17 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.errors import HostError
-from outlast.faults.network.net_partition import NetPartition
-from outlast.faults.process.process_signal import END_TIMEOUT_S
-from outlast.history.documents import JSON
-from outlast.plugins.patroni.cluster import MOVE_TIMEOUT_S, SYNC_TIMEOUT_S
-from outlast.plugins.patroni.rest import is_unfinished
-from outlast.plugins.patroni.simulation.adapter import rest
-from outlast.plugins.patroni.simulation.adapter.context import nothing
-from outlast.plugins.patroni.simulation.cluster import VirtualCluster
-from outlast.plugins.patroni.simulation.model.scheduler import VirtualProcess
-from outlast.systems.base import Role
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import HostError
+from outlast._internal.drill.faults.network.net_partition import NetPartition
+from outlast._internal.drill.faults.process.process_signal import END_TIMEOUT_S
+from outlast._internal.lab.interfaces.base import Role
+from outlast._internal.systems.patroni.cluster import MOVE_TIMEOUT_S, SYNC_TIMEOUT_S
+from outlast._internal.systems.patroni.rest import is_unfinished
+from outlast._internal.systems.patroni.simulation.adapter import rest
+from outlast._internal.systems.patroni.simulation.adapter.context import nothing
+from outlast._internal.systems.patroni.simulation.cluster import VirtualCluster
+from outlast._internal.systems.patroni.simulation.model.scheduler import VirtualProcess
 
 Heal = Callable[[], None]
 

@@ -8,18 +8,18 @@ from collections import defaultdict
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.errors import UnavailableError
-from outlast.plugins.etcd.member import timing_of
-from outlast.plugins.patroni import settings
-from outlast.plugins.patroni.features import package_folder
-from outlast.plugins.patroni.simulation.adapter.configuration import PatroniConfig
-from outlast.plugins.patroni.simulation.adapter.sql import SYSTEM_ID
-from outlast.plugins.patroni.simulation.model.environment import ClusterModel, ServerSettings
-from outlast.plugins.patroni.sites import sites
-from outlast.plugins.postgres.servers.settings import server_parameters
-from outlast.systems.builds import own_program
-from outlast.systems.credentials import Credentials
+from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.lab.interfaces.builds import own_program
+from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.postgres.servers.settings import server_parameters
+from outlast._internal.systems.etcd.member import timing_of
+from outlast._internal.systems.patroni import settings
+from outlast._internal.systems.patroni.features import package_folder
+from outlast._internal.systems.patroni.simulation.adapter.configuration import PatroniConfig
+from outlast._internal.systems.patroni.simulation.adapter.sql import SYSTEM_ID
+from outlast._internal.systems.patroni.simulation.model.environment import ClusterModel, ServerSettings
+from outlast._internal.systems.patroni.sites import sites
 
 _UNITS_S: Final = {"": 0.001, "us": 1e-6, "ms": 0.001, "s": 1, "min": 60, "h": 3600, "d": 86400}
 _OFF: Final = ("off", "false", "no", "0")

@@ -6,19 +6,19 @@ import math
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.drill import DrillSpec, TimelineEntry, WorkloadSpec, check_targets
-from outlast.config.target_lists import split_targets
-from outlast.config.zones import LINK, ZONE, zones_of
-from outlast.errors import ConfigError
-from outlast.plugins.etcd.section import ETCD
-from outlast.plugins.patroni.section import PATRONI
-from outlast.plugins.patroni.settings import as_run_on
-from outlast.plugins.patroni.simulation.faults import DCS_PROCESSES, NODE_PROCESSES
-from outlast.plugins.patroni.simulation.model.clients import WorkerSpec
-from outlast.plugins.postgres.servers.settings import server_parameters
-from outlast.run.plan import PlannedInjection, make_plan
-from outlast.workloads.config import CLIENT_HOST, WorkerConfig
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.drill import DrillSpec, TimelineEntry, WorkloadSpec, check_targets
+from outlast._internal.base.config.target_lists import split_targets
+from outlast._internal.base.config.zones import LINK, ZONE, zones_of
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.drill.run.plan import PlannedInjection, make_plan
+from outlast._internal.drill.workloads.config import CLIENT_HOST, WorkerConfig
+from outlast._internal.postgres.servers.settings import server_parameters
+from outlast._internal.systems.etcd.section import ETCD
+from outlast._internal.systems.patroni.section import PATRONI
+from outlast._internal.systems.patroni.settings import as_run_on
+from outlast._internal.systems.patroni.simulation.faults import DCS_PROCESSES, NODE_PROCESSES
+from outlast._internal.systems.patroni.simulation.model.clients import WorkerSpec
 
 NOT_MODELLED: Final = (
     "replication slots and WAL removal",

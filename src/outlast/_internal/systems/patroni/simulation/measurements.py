@@ -10,8 +10,8 @@ import math
 from collections import defaultdict
 from collections.abc import Sequence
 
-from outlast.plugins.patroni.simulation.model.clients import WRITE_BYTES, Writes
-from outlast.plugins.patroni.simulation.model.postgres import VirtualServer
+from outlast._internal.systems.patroni.simulation.model.clients import WRITE_BYTES, Writes
+from outlast._internal.systems.patroni.simulation.model.postgres import VirtualServer
 
 
 def surviving(acked: Sequence[Writes], primary: VirtualServer | None) -> list[int]:

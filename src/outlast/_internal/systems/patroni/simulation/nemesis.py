@@ -1,4 +1,4 @@
-"""Injects and heals a drill's faults in simulated time, as ``outlast.run.nemesis`` does on a real cluster."""
+"""Injects and heals a drill's faults in simulated time, as ``drill.run.nemesis`` does on a real cluster."""
 
 from __future__ import annotations
 
@@ -8,17 +8,17 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.config.drill import DrillSpec
-from outlast.errors import ConfigError, HostError, OutlastError
-from outlast.faults.targets import aimed_params
-from outlast.plugins.patroni.settings import outage_model
-from outlast.plugins.patroni.simulation.cluster import VirtualCluster
-from outlast.plugins.patroni.simulation.faults import AimedFault, Heal
-from outlast.plugins.patroni.simulation.model.scheduler import Signal, VirtualProcess
-from outlast.run._unaided import is_repeat_of
-from outlast.run.injections import OPERATION_GRACE_S, OPERATIONS
-from outlast.run.nemesis import FAILOVER_GRACE_S
-from outlast.run.plan import PlannedInjection, step_rng
+from outlast._internal.base.config.drill import DrillSpec
+from outlast._internal.base.errors import ConfigError, HostError, OutlastError
+from outlast._internal.drill.faults.targets import aimed_params
+from outlast._internal.drill.run.injections import OPERATION_GRACE_S, OPERATIONS
+from outlast._internal.drill.run.nemesis import FAILOVER_GRACE_S
+from outlast._internal.drill.run.plan import PlannedInjection, step_rng
+from outlast._internal.drill.run.unaided import is_repeat_of
+from outlast._internal.systems.patroni.settings import outage_model
+from outlast._internal.systems.patroni.simulation.cluster import VirtualCluster
+from outlast._internal.systems.patroni.simulation.faults import AimedFault, Heal
+from outlast._internal.systems.patroni.simulation.model.scheduler import Signal, VirtualProcess
 
 _POLL_S: Final = 0.5
 

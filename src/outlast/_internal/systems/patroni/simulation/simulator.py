@@ -8,24 +8,24 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
-from outlast.config.drill import DrillSpec
-from outlast.errors import UnavailableError
-from outlast.faults.network.net_partition import NetPartition
-from outlast.faults.targets import aimed_params
-from outlast.gc_pause import pause_gc
-from outlast.history.assessment import TimelineEvent
-from outlast.plugins.patroni import settings
-from outlast.plugins.patroni.features import features_used, require
-from outlast.plugins.patroni.section import PATRONI
-from outlast.plugins.patroni.simulation import inputs, limits, measurements
-from outlast.plugins.patroni.simulation.adapter.context import Context
-from outlast.plugins.patroni.simulation.adapter.loading import load_patroni
-from outlast.plugins.patroni.simulation.cluster import VirtualCluster
-from outlast.plugins.patroni.simulation.model.clients import VirtualWorker
-from outlast.plugins.patroni.simulation.nemesis import VirtualNemesis
-from outlast.run.plan import PlannedInjection, step_rng
-from outlast.systems.simulation import SimulatedRun, SimulationError, Simulator
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.drill import DrillSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.gc_pause import pause_gc
+from outlast._internal.drill.faults.network.net_partition import NetPartition
+from outlast._internal.drill.faults.targets import aimed_params
+from outlast._internal.drill.run.plan import PlannedInjection, step_rng
+from outlast._internal.lab.interfaces.simulation import SimulatedRun, SimulationError, Simulator
+from outlast._internal.results.history.assessment import TimelineEvent
+from outlast._internal.systems.patroni import settings
+from outlast._internal.systems.patroni.features import features_used, require
+from outlast._internal.systems.patroni.section import PATRONI
+from outlast._internal.systems.patroni.simulation import inputs, limits, measurements
+from outlast._internal.systems.patroni.simulation.adapter.context import Context
+from outlast._internal.systems.patroni.simulation.adapter.loading import load_patroni
+from outlast._internal.systems.patroni.simulation.cluster import VirtualCluster
+from outlast._internal.systems.patroni.simulation.model.clients import VirtualWorker
+from outlast._internal.systems.patroni.simulation.nemesis import VirtualNemesis
 
 _ADOPTION_S: Final = 0.6
 """The seconds that each simulated Patroni needs to take over its running server and finish its first HA cycle."""

@@ -16,17 +16,17 @@ from typing import Final
 
 import psycopg
 
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import ClusterError
-from outlast.experiments.suites import toolkit
-from outlast.plugins.etcd import member as etcd
-from outlast.plugins.patroni.features import CITUS_SECONDARIES
-from outlast.plugins.patroni.settings import timing
-from outlast.plugins.patroni.suite.script import TABLE, A, B, C, PatroniScript, check
-from outlast.plugins.postgres.servers.settings import hba_lines
-from outlast.plugins.postgres.servers.views import Connection
-from outlast.plugins.postgres.suites.queries import application_commit
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.experiments.suites import toolkit
+from outlast._internal.postgres.servers.settings import hba_lines
+from outlast._internal.postgres.servers.views import Connection
+from outlast._internal.postgres.suites.queries import application_commit
+from outlast._internal.systems.etcd import member as etcd
+from outlast._internal.systems.patroni.features import CITUS_SECONDARIES
+from outlast._internal.systems.patroni.settings import timing
+from outlast._internal.systems.patroni.suite.script import TABLE, A, B, C, PatroniScript, check
 
 D, E = "pg-node-4", "pg-node-5"
 GROUP: Final = {A: 0, B: 0, C: 1, D: 1, E: 2}

@@ -6,8 +6,12 @@ import shlex
 import shutil
 from typing import Final
 
-from outlast.experiments.suites import toolkit
-from outlast.plugins.patroni.suite.script import (
+from outlast._internal.experiments.suites import toolkit
+from outlast._internal.postgres.backups.backups import archive_all, back_up
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.postgres.servers.server import PostgresServer, conninfo
+from outlast._internal.postgres.servers.settings import REPLICATOR
+from outlast._internal.systems.patroni.suite.script import (
     NODES,
     TABLE,
     A,
@@ -17,11 +21,7 @@ from outlast.plugins.patroni.suite.script import (
     check,
     tagged,
 )
-from outlast.plugins.patroni.suite.slots import LOGICAL, PERMANENT, has_slots
-from outlast.plugins.postgres.backups.backups import archive_all, back_up
-from outlast.plugins.postgres.builds.chosen import postgres_of
-from outlast.plugins.postgres.servers.server import PostgresServer, conninfo
-from outlast.plugins.postgres.servers.settings import REPLICATOR
+from outlast._internal.systems.patroni.suite.slots import LOGICAL, PERMANENT, has_slots
 
 _FOLLOWERS: Final = "SELECT application_name FROM pg_stat_replication ORDER BY 1"
 

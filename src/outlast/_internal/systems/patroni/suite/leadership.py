@@ -8,9 +8,11 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
-from outlast.experiments.suites import toolkit
-from outlast.plugins.patroni.features import PRIMARY_ROLE, UNIQUE_NAMES
-from outlast.plugins.patroni.suite.script import (
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.experiments.suites import toolkit
+from outlast._internal.postgres.servers.views import IS_STANDBY
+from outlast._internal.systems.patroni.features import PRIMARY_ROLE, UNIQUE_NAMES
+from outlast._internal.systems.patroni.suite.script import (
     NODES,
     ONLY_B_SYNC,
     TABLE,
@@ -21,8 +23,6 @@ from outlast.plugins.patroni.suite.script import (
     check,
     tagged,
 )
-from outlast.plugins.postgres.servers.views import IS_STANDBY
-from outlast.timeout_scaling import scaled
 
 TIMELINE: Final = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"
 

@@ -8,20 +8,20 @@ import signal
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final
 
-from outlast.checkers.base import Finding
-from outlast.clock import now_ns
-from outlast.config import ClusterSpec
-from outlast.errors import ClusterError, UnavailableError
-from outlast.experiments.suites import toolkit
-from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
-from outlast.plugins.patroni.cluster import PatroniCluster
-from outlast.plugins.patroni.features import PatroniFeature, require
-from outlast.plugins.patroni.servers import MEMBER_FILE
-from outlast.plugins.patroni.settings import merge, timing
-from outlast.plugins.postgres.servers.views import IS_STANDBY
-from outlast.plugins.postgres.suites import queries
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled_deadline_ns
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled_deadline_ns
+from outlast._internal.experiments.suites import toolkit
+from outlast._internal.experiments.suites.suite import Stage, SuiteCheck, expect
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.servers.views import IS_STANDBY
+from outlast._internal.postgres.suites import queries
+from outlast._internal.results.checkers.base import Finding
+from outlast._internal.systems.patroni.cluster import PatroniCluster
+from outlast._internal.systems.patroni.features import PatroniFeature, require
+from outlast._internal.systems.patroni.servers import MEMBER_FILE
+from outlast._internal.systems.patroni.settings import merge, timing
 
 A, B, C = NODES = ("pg-node-1", "pg-node-2", "pg-node-3")
 """The node names. ``A`` is the initial primary."""

@@ -7,17 +7,21 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.experiments.suites import toolkit
-from outlast.plugins.patroni.features import FAILOVER_SLOTS, PHYSICAL_SLOT_COPIES, STALE_SLOTS_DROPPED
-from outlast.plugins.patroni.suite.script import (
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.experiments.suites import toolkit
+from outlast._internal.postgres.builds.chosen import postgres_of
+from outlast._internal.systems.patroni.features import (
+    FAILOVER_SLOTS,
+    PHYSICAL_SLOT_COPIES,
+    STALE_SLOTS_DROPPED,
+)
+from outlast._internal.systems.patroni.suite.script import (
     A,
     B,
     C,
     PatroniScript,
     check,
 )
-from outlast.plugins.postgres.builds.chosen import postgres_of
 
 LOGICAL: Final = ("sync=off", "postgresql.parameters.wal_level=logical")
 PERMANENT: Final = (

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from outlast.experiments.suites import toolkit
-from outlast.plugins.patroni.features import STRICT_KEEPS_NAMES
-from outlast.plugins.patroni.suite.script import (
+from outlast._internal.experiments.suites import toolkit
+from outlast._internal.systems.patroni.features import STRICT_KEEPS_NAMES
+from outlast._internal.systems.patroni.suite.script import (
     B_FIRST,
     ONLY_B_SYNC,
     A,

@@ -8,11 +8,11 @@ from __future__ import annotations
 import signal
 from typing import Final
 
-from outlast.clock import now_ns, seconds_between
-from outlast.experiments.suites import toolkit
-from outlast.plugins.patroni.settings import WATCHDOG_MARGIN_S, timing
-from outlast.plugins.patroni.suite.script import ONLY_B_SYNC, A, B, PatroniScript, check
-from outlast.plugins.postgres.servers.views import IS_PRIMARY
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.experiments.suites import toolkit
+from outlast._internal.postgres.servers.views import IS_PRIMARY
+from outlast._internal.systems.patroni.settings import WATCHDOG_MARGIN_S, timing
+from outlast._internal.systems.patroni.suite.script import ONLY_B_SYNC, A, B, PatroniScript, check
 
 BACKOFF_S: Final = 12
 

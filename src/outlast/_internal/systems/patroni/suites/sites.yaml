@@ -1,6 +1,6 @@
 title: Test site failures and network partitions between sites
 checks:
-  - outlast.plugins.postgres.suites.sites:CHECKS
+  - outlast._internal.postgres.suites.sites:CHECKS
 cases:
   - name: zone-lost
     title: One of three zones loses power

@@ -10,8 +10,8 @@ from collections.abc import Mapping, Sequence
 from configparser import ConfigParser
 from typing import Final
 
-from outlast.errors import UnavailableError
-from outlast.plugins.pg_auto_failover.pgaf.language import PgafFile, PgafMember
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.systems.pg_auto_failover.pgaf.language import PgafFile, PgafMember
 
 HOME: Final = "/var/lib/postgres"
 PGDATA: Final = f"{HOME}/pgaf"

@@ -11,20 +11,20 @@ import shutil
 from pathlib import Path
 from typing import Final
 
-from outlast._private_files import write_private
-from outlast.config import ClusterSpec
-from outlast.errors import UnavailableError
-from outlast.extras import require
-from outlast.hosts.certificates import Authority
-from outlast.plugins.pg_auto_failover import keeper
-from outlast.plugins.pg_auto_failover.pgaf.autoctl import HOME, PGDATA, SSL, refuse_newer_features
-from outlast.plugins.pg_auto_failover.pgaf.language import PgafFile, PgafMember
-from outlast.plugins.pg_auto_failover.pgaf.mounts import ROOT
-from outlast.plugins.postgres.builds.chosen import postgres_origin
-from outlast.plugins.postgres.builds.install import PostgresInstall
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.systems.builds import program_of
-from outlast.systems.programs import self_description
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.extras import require
+from outlast._internal.base.private_files import write_private
+from outlast._internal.lab.hosts.certificates import Authority
+from outlast._internal.lab.interfaces.builds import program_of
+from outlast._internal.lab.interfaces.programs import self_description
+from outlast._internal.postgres.builds.chosen import postgres_origin
+from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
+from outlast._internal.systems.pg_auto_failover import keeper
+from outlast._internal.systems.pg_auto_failover.pgaf.autoctl import HOME, PGDATA, SSL, refuse_newer_features
+from outlast._internal.systems.pg_auto_failover.pgaf.language import PgafFile, PgafMember
+from outlast._internal.systems.pg_auto_failover.pgaf.mounts import ROOT
 
 RELEASES: Final = "/usr/local/bin/pgaf"
 """The directory with the two releases of an upgrade test.

@@ -14,13 +14,13 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from outlast.errors import ClusterError
-from outlast.plugins.pg_auto_failover.pgaf.language import MONITOR, Commands, StateGoal
-from outlast.plugins.pg_auto_failover.pgaf.service import PgafService
-from outlast.plugins.postgres.servers.bootstrap import literal
-from outlast.plugins.postgres.servers.views import LSN
-from outlast.systems.wait import wait_for
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.postgres.servers.bootstrap import literal
+from outlast._internal.postgres.servers.views import LSN
+from outlast._internal.systems.pg_auto_failover.pgaf.language import MONITOR, Commands, StateGoal
+from outlast._internal.systems.pg_auto_failover.pgaf.service import PgafService
 
 TIMEOUT_S: Final = 90.0
 HEALTH_INTERVAL_S: Final = 2.0

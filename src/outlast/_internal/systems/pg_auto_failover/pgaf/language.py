@@ -12,8 +12,8 @@ from typing import Any, Final
 
 from lark import Lark, Token, Tree, UnexpectedInput
 
-from outlast.config.document import did_you_mean, read_text
-from outlast.errors import ConfigError
+from outlast._internal.base.config.document import did_you_mean, read_text
+from outlast._internal.base.errors import ConfigError
 
 MONITOR: Final = "monitor"
 SERVICES_MAX: Final = 32

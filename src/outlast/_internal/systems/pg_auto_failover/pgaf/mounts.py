@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from outlast.hosts.agent.syscalls import MS_BIND, mount
+from outlast._internal.lab.hosts.agent.syscalls import MS_BIND, mount
 
 FILES: Final = "fs"
 ROOT: Final = "/run/fs"

@@ -14,24 +14,24 @@ from functools import partial
 from ipaddress import ip_network
 from pathlib import Path
 
-from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.overload import too_busy
-from outlast.clock import now_ns, seconds_between, timestamp
-from outlast.clusters.lifecycle import empty_lab
-from outlast.config import ClusterSpec, load_cluster
-from outlast.errors import OutlastError
-from outlast.hosts.runtimes import LabPlan
-from outlast.plugins.pg_auto_failover import keeper
-from outlast.plugins.pg_auto_failover.pgaf.image import PgafImage
-from outlast.plugins.pg_auto_failover.pgaf.interpreter import Interpreter
-from outlast.plugins.pg_auto_failover.pgaf.language import PgafFile, load_pgaf
-from outlast.plugins.pg_auto_failover.pgaf.service import PgafService
-from outlast.report.suite_report import CodeCheckReport
-from outlast.run.aborted_runs import Unjudged, code_report, error_finding
-from outlast.run.node_logs import FOLDER, end_of
-from outlast.run.overload_monitor import OwnWatch
-from outlast.run.request import RunRequest
-from outlast.systems.builds import build_folders
+from outlast._internal.base.clock import now_ns, seconds_between, timestamp
+from outlast._internal.base.config import ClusterSpec, load_cluster
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.drill.run.aborted_runs import Unjudged, code_report, error_finding
+from outlast._internal.drill.run.node_logs import FOLDER, end_of
+from outlast._internal.drill.run.overload_monitor import OwnWatch
+from outlast._internal.drill.run.request import RunRequest
+from outlast._internal.lab.clusters.lifecycle import empty_lab
+from outlast._internal.lab.hosts.runtimes import LabPlan
+from outlast._internal.lab.interfaces.builds import build_folders
+from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.overload import too_busy
+from outlast._internal.results.report.suite_report import CodeCheckReport
+from outlast._internal.systems.pg_auto_failover import keeper
+from outlast._internal.systems.pg_auto_failover.pgaf.image import PgafImage
+from outlast._internal.systems.pg_auto_failover.pgaf.interpreter import Interpreter
+from outlast._internal.systems.pg_auto_failover.pgaf.language import PgafFile, load_pgaf
+from outlast._internal.systems.pg_auto_failover.pgaf.service import PgafService
 
 
 class PgafRun:

@@ -14,16 +14,16 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import ClusterError, HostError
-from outlast.hosts.base import Completed, Host, Process, Program
-from outlast.plugins.pg_auto_failover.keeper import LOG, PROCESS
-from outlast.plugins.pg_auto_failover.pgaf import autoctl
-from outlast.plugins.pg_auto_failover.pgaf.autoctl import HOME, NODE_INI
-from outlast.plugins.pg_auto_failover.pgaf.image import PROGRAM, RELEASES, PgafImage
-from outlast.plugins.pg_auto_failover.pgaf.language import PgafFile, PgafMember
-from outlast.plugins.pg_auto_failover.pgaf.mounts import FILES, ROOT
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.timeout_scaling import scaled
+from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.hosts.base import Completed, Host, Process, Program
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
+from outlast._internal.systems.pg_auto_failover.keeper import LOG, PROCESS
+from outlast._internal.systems.pg_auto_failover.pgaf import autoctl
+from outlast._internal.systems.pg_auto_failover.pgaf.autoctl import HOME, NODE_INI
+from outlast._internal.systems.pg_auto_failover.pgaf.image import PROGRAM, RELEASES, PgafImage
+from outlast._internal.systems.pg_auto_failover.pgaf.language import PgafFile, PgafMember
+from outlast._internal.systems.pg_auto_failover.pgaf.mounts import FILES, ROOT
 
 COMMAND_TIMEOUT_S: Final = 300.0
 STOP_GRACE_S: Final = 60.0
@@ -178,7 +178,10 @@ class PgafService:
         # Remove the stale pid file. Process ids restart at each boot, so another program would soon get the old
         # server's id, and the server would appear to be running.
         self._outside(f"{self._pgdata}/postmaster.pid").unlink(missing_ok=True)
-        argv = ["outlast.plugins.pg_auto_failover.pgaf.mounts:main", *self._image.own_folders(self.member)]
+        argv = [
+            "outlast._internal.systems.pg_auto_failover.pgaf.mounts:main",
+            *self._image.own_folders(self.member),
+        ]
         mounts = Program("mounts", argv, LOG, module=True)
         if (done := await self._host.run(mounts, timeout_s=COMMAND_TIMEOUT_S)).code:
             raise HostError(f"cannot mount the files of {self.member.name}: {done.stderr[-200:]}")

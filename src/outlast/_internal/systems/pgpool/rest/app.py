@@ -19,8 +19,8 @@ from fastapi.responses import JSONResponse
 from fastapi.security import HTTPAuthorizationCredentials, HTTPBearer
 from starlette.exceptions import HTTPException
 
-from outlast.plugins.pgpool.rest.balancer import ApiError, Backend, Balancer
-from outlast.plugins.pgpool.rest.bodies import (
+from outlast._internal.systems.pgpool.rest.balancer import ApiError, Backend, Balancer
+from outlast._internal.systems.pgpool.rest.bodies import (
     BackendNode,
     Done,
     Error,

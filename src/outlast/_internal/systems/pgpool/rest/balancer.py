@@ -13,10 +13,10 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import Final, Protocol, TypeVar
 
-from outlast.clock import now_ns, seconds_between
-from outlast.errors import ClusterError, HostError
-from outlast.plugins.pgpool.pcp import NodeInfo, WatchdogInfo
-from outlast.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.systems.pgpool.pcp import NodeInfo, WatchdogInfo
 
 MOVE_TIMEOUT_S: Final = 60.0
 ATTACH_TIMEOUT_S: Final = 30.0
@@ -65,7 +65,7 @@ class Backend:
 
 
 class Administration(Protocol):
-    """The commands of Pgpool-II's admin protocol (PCP) that ``Balancer`` uses. plugins/pgpool/pcp.py implements them.
+    """The commands of Pgpool-II's admin protocol (PCP) that ``Balancer`` uses. systems/pgpool/pcp.py implements them.
 
     The methods raise ClusterError or HostError.
     """

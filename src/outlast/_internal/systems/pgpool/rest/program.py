@@ -15,18 +15,18 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from outlast import extras
-from outlast.config.cluster import ClusterSpec
-from outlast.errors import OutlastError
-from outlast.hosts import certificates
-from outlast.hosts.base import Host, Program
-from outlast.hosts.runtimes import host_here
-from outlast.plugins.pgpool import agent_protocol, settings
-from outlast.plugins.pgpool.balancer import BalancerProcess
-from outlast.plugins.pgpool.pcp import Pcp
-from outlast.plugins.pgpool.rest.balancer import ServerState
-from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.systems.builds import program_of
+from outlast._internal.base import extras
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.lab.hosts import certificates
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.hosts.runtimes import host_here
+from outlast._internal.lab.interfaces.builds import program_of
+from outlast._internal.postgres.servers.seed import POSTGRES_UID
+from outlast._internal.systems.pgpool import agent_protocol, settings
+from outlast._internal.systems.pgpool.balancer import BalancerProcess
+from outlast._internal.systems.pgpool.pcp import Pcp
+from outlast._internal.systems.pgpool.rest.balancer import ServerState
 
 PROCESS: Final = "rest"
 LOG: Final = "log/rest.log"
@@ -59,7 +59,7 @@ async def start(host: Host) -> None:
     """Start the program on a balancer's host, unless it is already running."""
     if any(process.name == PROCESS and process.state != "Z" for process in await host.processes()):
         return
-    argv = ["outlast.plugins.pgpool.rest.program:main", str(host.folder)]
+    argv = ["outlast._internal.systems.pgpool.rest.program:main", str(host.folder)]
     await host.spawn(Program(PROCESS, argv, LOG, uid=POSTGRES_UID, module=True))
 
 
@@ -93,8 +93,8 @@ class AgentServers:
 async def _serve(folder: Path) -> None:
     import uvicorn
 
-    from outlast.plugins.pgpool.rest.app import Login, make_app
-    from outlast.plugins.pgpool.rest.balancer import Balancer
+    from outlast._internal.systems.pgpool.rest.app import Login, make_app
+    from outlast._internal.systems.pgpool.rest.balancer import Balancer
 
     config = json.loads((folder / CONFIG).read_text())
     host = host_here(folder, config["address"])

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.pgpool import PgpoolBackend, PgpoolInstance
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.pgpool import PgpoolBackend, PgpoolInstance
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _SLOW_S: Final = 60
 _LONG_TIMEOUT_S: Final = 100

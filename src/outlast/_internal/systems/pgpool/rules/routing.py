@@ -6,14 +6,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast.plugins._deployment._rules.shared import MISSPELT_KEY
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.conf_files import assignments
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.pgpool import PgpoolBackend
-from outlast.plugins._deployment.review.comparing import misspelt, repeated
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.postgres.servers._standby_names import StandbyNames, standby_names
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.formats.standby_names import StandbyNames, standby_names
+from outlast._internal.deployment.model.conf_files import assignments
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.pgpool import PgpoolBackend
+from outlast._internal.review.comparing import misspelt, repeated
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import MISSPELT_KEY
 
 _VITAL_KEYS: Final = (
     "failover_command",

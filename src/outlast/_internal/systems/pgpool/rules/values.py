@@ -6,13 +6,12 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment._rules.shared import SYNTAX
-from outlast.plugins._deployment.formats.conf_units import as_boolean
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.conf_files import literal_assignments, pgpool_syntax_errors
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.pgpool import PgpoolInstance
-from outlast.plugins._deployment.model.pgpool_values import (
+from outlast._internal.deployment.formats.conf_units import as_boolean
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.conf_files import literal_assignments, pgpool_syntax_errors
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.pgpool import PgpoolInstance
+from outlast._internal.deployment.model.pgpool_values import (
     CHOICES,
     FLAGS,
     SWITCHES,
@@ -20,7 +19,8 @@ from outlast.plugins._deployment.model.pgpool_values import (
     is_flags,
     likely_meant,
 )
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import SYNTAX
 
 _VARIABLE: Final = re.compile(r"[A-Z][A-Z0-9_]+")
 """Matches a value that looks like a placeholder for a script to replace, such as BACKEND_PORT."""

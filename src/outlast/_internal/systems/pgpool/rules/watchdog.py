@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
-from outlast.plugins._deployment._rules.shared import DUPLICATE_IDENTITY
-from outlast.plugins._deployment.formats.addresses import is_address
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.pgpool import PgpoolInstance, node_id_of
-from outlast.plugins._deployment.review.comparing import differing, repeated
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.pgpool._rules.failover import promoting
+from outlast._internal.deployment.formats.addresses import is_address
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.pgpool import PgpoolInstance, node_id_of
+from outlast._internal.review.comparing import differing, repeated
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import DUPLICATE_IDENTITY
+from outlast._internal.systems.pgpool.rules.failover import promoting
 
 _SLOW_S: Final = 60
 

@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.commands import does_nothing, invocations
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.commands import does_nothing, invocations
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _PROMOTE: Final = "promote_command='repmgr standby promote'"
 _FOLLOW: Final = "follow_command='repmgr standby follow --upstream-node-id=%n'"

@@ -6,13 +6,13 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment._rules.shared import NEVER_PROMOTED, NO_CANDIDATE
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.program_files import ScriptCall
-from outlast.plugins._deployment.model.repmgr import RepmgrNode
-from outlast.plugins._deployment.releases import is_older
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.repmgr._conf_values import attempts_for_consensus
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.program_files import ScriptCall
+from outlast._internal.deployment.model.repmgr import RepmgrNode
+from outlast._internal.deployment.releases import is_older
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import NEVER_PROMOTED, NO_CANDIDATE
+from outlast._internal.systems.repmgr.conf_values import attempts_for_consensus
 
 _MODES: Final = ("automatic", "manual")
 _SLOW_S: Final = 60

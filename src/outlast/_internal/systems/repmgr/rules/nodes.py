@@ -8,15 +8,15 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
-from outlast.plugins._deployment._rules.shared import DUPLICATE_IDENTITY, MISSPELT_KEY, SYNTAX
-from outlast.plugins._deployment.formats.conf_units import as_number
-from outlast.plugins._deployment.formats.settings import FileSettings
-from outlast.plugins._deployment.model.conf_files import syntax_errors
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.repmgr import RepmgrNode
-from outlast.plugins._deployment.releases import is_older
-from outlast.plugins._deployment.review.comparing import misspelt, repeated
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.formats.conf_units import as_number
+from outlast._internal.deployment.formats.settings import FileSettings
+from outlast._internal.deployment.model.conf_files import syntax_errors
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.repmgr import RepmgrNode
+from outlast._internal.deployment.releases import is_older
+from outlast._internal.review.comparing import misspelt, repeated
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import DUPLICATE_IDENTITY, MISSPELT_KEY, SYNTAX
 
 _VITAL_KEYS: Final = (
     "node_id",

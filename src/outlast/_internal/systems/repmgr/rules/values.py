@@ -6,14 +6,14 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.formats.conf import has_placeholder
-from outlast.plugins._deployment.model.conf_files import is_whole, literal_assignments
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.repmgr import RepmgrNode
-from outlast.plugins._deployment.model.repmgr_values import LEAST, REQUIRED, objection
-from outlast.plugins._deployment.review.comparing import misspelt
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins._deployment.services import HostService
+from outlast._internal.deployment.formats.conf import has_placeholder
+from outlast._internal.deployment.model.conf_files import is_whole, literal_assignments
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.repmgr import RepmgrNode
+from outlast._internal.deployment.model.repmgr_values import LEAST, REQUIRED, objection
+from outlast._internal.deployment.services import HostService
+from outlast._internal.review.comparing import misspelt
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _REFUSED: Final = "repmgr refuses the file, so repmgrd does not start."
 _VARIABLE: Final = re.compile(r"[A-Z][A-Z0-9_]+")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from outlast.plugins._deployment.commands import code_of
-from outlast.plugins._deployment.formats.settings import FileSetting
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 
 @ReviewRule(

@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from outlast.plugins._deployment.formats.haproxy.editor import add_to_section, replace_text, set_arguments
-from outlast.plugins._deployment.formats.haproxy.sections import Line, Section
-from outlast.plugins._deployment.formats.haproxy.words import seconds_of
-from outlast.plugins._deployment.formats.settings import Edit, FileSetting
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.haproxy import (
+from outlast._internal.deployment.formats.haproxy.editor import add_to_section, replace_text, set_arguments
+from outlast._internal.deployment.formats.haproxy.sections import Line, Section
+from outlast._internal.deployment.formats.haproxy.words import seconds_of
+from outlast._internal.deployment.formats.settings import Edit, FileSetting
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.haproxy import (
     BoundPort,
     HaproxyBackend,
     HaproxyConfig,
@@ -19,8 +19,8 @@ from outlast.plugins._deployment.model.haproxy import (
     routes_of,
     setting_at,
 )
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.postgres._rules.haproxy.outcomes import for_each_haproxy
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.postgres.haproxy.outcomes import for_each_haproxy
 
 _SEPARATING_OPTIONS: Final = ("interface", "namespace", "thread", "process")
 """The ``bind`` options with which two listeners may share an address on purpose."""

@@ -8,20 +8,25 @@ from collections.abc import Iterator
 from itertools import product
 from typing import Final
 
-from outlast.plugins._deployment.formats.addresses import is_address
-from outlast.plugins._deployment.formats.haproxy.editor import copy_server, remove_option, replace_text
-from outlast.plugins._deployment.formats.haproxy.sections import Server
-from outlast.plugins._deployment.formats.settings import Edit
-from outlast.plugins._deployment.model.admission import refusal
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.haproxy import HaproxyBackend, HaproxyConfig, setting_at
-from outlast.plugins._deployment.model.neighbours import NeighbourCluster
-from outlast.plugins._deployment.model.nodes import DatabaseNode
-from outlast.plugins._deployment.model.pgbouncer import PgbouncerConfig
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.postgres._rules.haproxy.nodes import candidates, is_main, node_of, servers_by_node
-from outlast.plugins.postgres._rules.haproxy.outcomes import for_each_haproxy
-from outlast.plugins.postgres._rules.hba import HBA_REPLICATION
+from outlast._internal.deployment.formats.addresses import is_address
+from outlast._internal.deployment.formats.haproxy.editor import copy_server, remove_option, replace_text
+from outlast._internal.deployment.formats.haproxy.sections import Server
+from outlast._internal.deployment.formats.settings import Edit
+from outlast._internal.deployment.model.admission import refusal
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.haproxy import HaproxyBackend, HaproxyConfig, setting_at
+from outlast._internal.deployment.model.neighbours import NeighbourCluster
+from outlast._internal.deployment.model.nodes import DatabaseNode
+from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.postgres.haproxy.nodes import (
+    candidates,
+    is_main,
+    node_of,
+    servers_by_node,
+)
+from outlast._internal.review.rules.postgres.haproxy.outcomes import for_each_haproxy
+from outlast._internal.review.rules.postgres.hba import HBA_REPLICATION
 
 _THIRD_SERVER: Final = "  server db3 10.0.0.3:5432 check port 8008"
 _SECOND_CLUSTER: Final = """\

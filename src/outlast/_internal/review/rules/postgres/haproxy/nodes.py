@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
-from outlast.plugins._deployment.discovery.serving import best_of
-from outlast.plugins._deployment.formats.haproxy.sections import Server
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.haproxy import HaproxyBackend, HaproxyConfig
-from outlast.plugins._deployment.model.nodes import DatabaseNode
+from outlast._internal.deployment.discovery.serving import best_of
+from outlast._internal.deployment.formats.haproxy.sections import Server
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.haproxy import HaproxyBackend, HaproxyConfig
+from outlast._internal.deployment.model.nodes import DatabaseNode
 
 
 def node_of(server: Server, deployment: Deployment) -> DatabaseNode | None:

@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from functools import wraps
 
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.haproxy import HaproxyConfig
-from outlast.plugins._deployment.review.rule import Problem
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.haproxy import HaproxyConfig
+from outlast._internal.review.rule import Problem
 
 HaproxyCheck = Callable[[HaproxyConfig, Deployment], Iterable[Problem]]
 

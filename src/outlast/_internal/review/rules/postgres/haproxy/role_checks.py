@@ -6,14 +6,14 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.config.importers.base import shown
-from outlast.plugins._deployment.formats.haproxy.editor import add_to_section, replace_text, set_arguments
-from outlast.plugins._deployment.formats.haproxy.sections import Line
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.haproxy import HaproxyBackend, HaproxyConfig, setting_at
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.postgres._rules.haproxy.nodes import is_main, node_of
-from outlast.plugins.postgres._rules.haproxy.outcomes import for_each_haproxy
+from outlast._internal.base.config.importers.base import shown
+from outlast._internal.deployment.formats.haproxy.editor import add_to_section, replace_text, set_arguments
+from outlast._internal.deployment.formats.haproxy.sections import Line
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.haproxy import HaproxyBackend, HaproxyConfig, setting_at
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.postgres.haproxy.nodes import is_main, node_of
+from outlast._internal.review.rules.postgres.haproxy.outcomes import for_each_haproxy
 
 _PRIMARY: Final = 200
 _STANDBY: Final = 503

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.formats.haproxy.editor import add_to_section, remove_option, set_option
-from outlast.plugins._deployment.formats.haproxy.sections import PATRONI_PORT, Section, Server
-from outlast.plugins._deployment.formats.haproxy.words import seconds_of
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.haproxy import CheckTiming, HaproxyBackend, HaproxyConfig, setting_at
-from outlast.plugins._deployment.model.nodes import DatabaseNode
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.postgres._rules.haproxy.nodes import candidates
-from outlast.plugins.postgres._rules.haproxy.outcomes import for_each_haproxy
+from outlast._internal.deployment.formats.haproxy.editor import add_to_section, remove_option, set_option
+from outlast._internal.deployment.formats.haproxy.sections import PATRONI_PORT, Section, Server
+from outlast._internal.deployment.formats.haproxy.words import seconds_of
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.haproxy import CheckTiming, HaproxyBackend, HaproxyConfig, setting_at
+from outlast._internal.deployment.model.nodes import DatabaseNode
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.postgres.haproxy.nodes import candidates
+from outlast._internal.review.rules.postgres.haproxy.outcomes import for_each_haproxy
 
 _SLOW_S: Final = 30
 _SHORTEST_INTERVAL_S: Final = 0.1

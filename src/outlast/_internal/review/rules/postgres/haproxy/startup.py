@@ -6,15 +6,15 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
-from outlast.plugins._deployment._rules.shared import SYNTAX
-from outlast.plugins._deployment.formats.haproxy.editor import end_last_line
-from outlast.plugins._deployment.formats.haproxy.sections import PROXY_KINDS, Line
-from outlast.plugins._deployment.formats.settings import FileSetting, FileSettings
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.haproxy import HaproxyConfig, routes_of, setting_at
-from outlast.plugins._deployment.review.comparing import misspelt
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.postgres._rules.haproxy.outcomes import for_each_haproxy, in_each_outcome
+from outlast._internal.deployment.formats.haproxy.editor import end_last_line
+from outlast._internal.deployment.formats.haproxy.sections import PROXY_KINDS, Line
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.haproxy import HaproxyConfig, routes_of, setting_at
+from outlast._internal.review.comparing import misspelt
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import SYNTAX
+from outlast._internal.review.rules.postgres.haproxy.outcomes import for_each_haproxy, in_each_outcome
 
 KEYWORDS: Final = (
     *(

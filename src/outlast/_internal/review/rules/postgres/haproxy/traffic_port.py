@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast.plugins._deployment.formats.haproxy.sections import Section, Server
-from outlast.plugins._deployment.model.deployment import Deployment
-from outlast.plugins._deployment.model.haproxy import HaproxyConfig, setting_at
-from outlast.plugins._deployment.review.rule import Problem, ReviewRule, RuleExample
-from outlast.plugins.postgres._rules.haproxy.nodes import node_of
-from outlast.plugins.postgres._rules.haproxy.outcomes import for_each_haproxy
+from outlast._internal.deployment.formats.haproxy.sections import Section, Server
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.haproxy import HaproxyConfig, setting_at
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.postgres.haproxy.nodes import node_of
+from outlast._internal.review.rules.postgres.haproxy.outcomes import for_each_haproxy
 
 _DATABASE_PORTS: Final = (5432, 6432)
 """The default ports of PostgreSQL and PgBouncer."""

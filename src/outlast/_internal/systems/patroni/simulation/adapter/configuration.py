@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from outlast.plugins.patroni.simulation.adapter.context import Context, nothing
-from outlast.plugins.patroni.simulation.model.environment import ServerSettings
+from outlast._internal.systems.patroni.simulation.adapter.context import Context, nothing
+from outlast._internal.systems.patroni.simulation.model.environment import ServerSettings
 
 
 class PatroniConfig(dict[str, Any]):

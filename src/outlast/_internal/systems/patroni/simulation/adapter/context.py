@@ -10,9 +10,9 @@ import sys
 from collections.abc import Callable, Mapping
 from typing import Any, ParamSpec, Protocol, TypeVar
 
-from outlast.plugins.patroni.simulation.model.postgres import VirtualServer
-from outlast.plugins.patroni.simulation.model.scheduler import Scheduler, VirtualProcess
-from outlast.plugins.patroni.simulation.model.world import World
+from outlast._internal.systems.patroni.simulation.model.postgres import VirtualServer
+from outlast._internal.systems.patroni.simulation.model.scheduler import Scheduler, VirtualProcess
+from outlast._internal.systems.patroni.simulation.model.world import World
 
 P = ParamSpec("P")
 R = TypeVar("R")

@@ -6,9 +6,9 @@ import contextlib
 from collections.abc import Callable
 from typing import Any
 
-from outlast.plugins.patroni.simulation.adapter.context import Context
-from outlast.plugins.patroni.simulation.adapter.rounds import HaRounds
-from outlast.plugins.patroni.simulation.model.scheduler import Task, VirtualProcess
+from outlast._internal.systems.patroni.simulation.adapter.context import Context
+from outlast._internal.systems.patroni.simulation.adapter.rounds import HaRounds
+from outlast._internal.systems.patroni.simulation.model.scheduler import Task, VirtualProcess
 
 
 class WatchdogTimer:

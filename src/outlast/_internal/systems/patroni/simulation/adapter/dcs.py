@@ -15,10 +15,10 @@ from typing import Any, Final
 import etcd
 import urllib3
 
-from outlast.plugins.etcd.member import CLIENT_PORT
-from outlast.plugins.patroni.simulation.adapter.context import Context, nothing
-from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
-from outlast.plugins.patroni.simulation.model.etcd import LeaseNotFoundError, Message
+from outlast._internal.systems.etcd.member import CLIENT_PORT
+from outlast._internal.systems.patroni.simulation.adapter.context import Context, nothing
+from outlast._internal.systems.patroni.simulation.adapter.sandbox import Sandbox, stand_in
+from outlast._internal.systems.patroni.simulation.model.etcd import LeaseNotFoundError, Message
 
 _REQUEST_S: Final = 0.004
 _LOCAL_PATHS: Final = ("/version", "/cluster/member/list", "/kv/range", "/watch")

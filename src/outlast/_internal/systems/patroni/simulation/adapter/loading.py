@@ -10,10 +10,13 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from outlast.plugins.patroni.simulation.adapter import dcs, programs, rest, shortcuts, sql, threads
-from outlast.plugins.patroni.simulation.adapter.configuration import PatroniConfig, ServerConfigHandler
-from outlast.plugins.patroni.simulation.adapter.context import Context, PatroniLog, nothing
-from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
+from outlast._internal.systems.patroni.simulation.adapter import dcs, programs, rest, shortcuts, sql, threads
+from outlast._internal.systems.patroni.simulation.adapter.configuration import (
+    PatroniConfig,
+    ServerConfigHandler,
+)
+from outlast._internal.systems.patroni.simulation.adapter.context import Context, PatroniLog, nothing
+from outlast._internal.systems.patroni.simulation.adapter.sandbox import Sandbox, stand_in
 
 
 class CallbackName(enum.StrEnum):

@@ -8,15 +8,19 @@ import subprocess
 from collections.abc import Sequence
 from typing import Any, Final
 
-from outlast.plugins.patroni.simulation.adapter.context import Context, nothing
-from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
-from outlast.plugins.patroni.simulation.adapter.sql import (
+from outlast._internal.systems.patroni.simulation.adapter.context import Context, nothing
+from outlast._internal.systems.patroni.simulation.adapter.sandbox import Sandbox, stand_in
+from outlast._internal.systems.patroni.simulation.adapter.sql import (
     SERVER_VERSION,
     SYSTEM_ID,
     DriverError,
     SqlConnection,
 )
-from outlast.plugins.patroni.simulation.model.postgres import CHECKPOINT_BYTES, VirtualServer, format_lsn
+from outlast._internal.systems.patroni.simulation.model.postgres import (
+    CHECKPOINT_BYTES,
+    VirtualServer,
+    format_lsn,
+)
 
 _PROGRAM_S: Final = 0.008
 _POSTMASTER_SPAWN_S: Final = 0.5

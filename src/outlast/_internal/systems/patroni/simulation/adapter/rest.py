@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from types import SimpleNamespace
 from typing import Any, Final
 
-from outlast.plugins.patroni.rest import REST_PORT
-from outlast.plugins.patroni.simulation.adapter.context import Context, nothing
-from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox
+from outlast._internal.systems.patroni.rest import REST_PORT
+from outlast._internal.systems.patroni.simulation.adapter.context import Context, nothing
+from outlast._internal.systems.patroni.simulation.adapter.sandbox import Sandbox
 
 _REQUEST_S: Final = 0.008
 

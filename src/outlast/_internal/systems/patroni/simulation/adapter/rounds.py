@@ -9,7 +9,7 @@ import threading
 from collections.abc import Callable
 from typing import Any, Final
 
-from outlast.plugins.patroni.simulation.adapter.context import Context
+from outlast._internal.systems.patroni.simulation.adapter.context import Context
 
 _ROUND_S: Final = 0.003
 """The simulated CPU time of one HA cycle in seconds, excluding its requests."""

@@ -8,7 +8,7 @@ import typing
 from collections.abc import Mapping
 from typing import Any
 
-from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
+from outlast._internal.systems.patroni.simulation.adapter.sandbox import Sandbox, stand_in
 
 
 def install(sandbox: Sandbox) -> None:

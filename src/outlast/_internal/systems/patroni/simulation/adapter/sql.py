@@ -7,10 +7,10 @@ from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any, Final, Self
 
-from outlast.plugins.patroni.simulation.adapter.context import Context
-from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
-from outlast.plugins.patroni.simulation.model.postgres import VirtualServer
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.systems.patroni.simulation.adapter.context import Context
+from outlast._internal.systems.patroni.simulation.adapter.sandbox import Sandbox, stand_in
+from outlast._internal.systems.patroni.simulation.model.postgres import VirtualServer
 
 Row = tuple[Any, ...]
 

@@ -9,9 +9,9 @@ from types import ModuleType, SimpleNamespace
 from typing import Any, Final
 from weakref import WeakValueDictionary
 
-from outlast.plugins.patroni.simulation.adapter.context import nothing
-from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
-from outlast.plugins.patroni.simulation.model.scheduler import Scheduler, Signal, Task
+from outlast._internal.systems.patroni.simulation.adapter.context import nothing
+from outlast._internal.systems.patroni.simulation.adapter.sandbox import Sandbox, stand_in
+from outlast._internal.systems.patroni.simulation.model.scheduler import Scheduler, Signal, Task
 
 _BLOCK_UNDER_LOCKS: Final = ("patroni.async_executor", "patroni.ha", "patroni.postgresql.rewind")
 """The Patroni modules whose locks must be ``VirtualLock`` objects, which make other simulated threads wait.

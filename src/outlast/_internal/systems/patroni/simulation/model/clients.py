@@ -6,12 +6,12 @@ import math
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from outlast.plugins.patroni.simulation.model.environment import Surroundings
-from outlast.plugins.patroni.simulation.model.postgres import Branch, VirtualServer
-from outlast.plugins.patroni.simulation.model.replication import Replication
-from outlast.plugins.patroni.simulation.model.scheduler import VirtualProcess
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.workloads.config import CLIENT_HOST
+from outlast._internal.drill.workloads.config import CLIENT_HOST
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.systems.patroni.simulation.model.environment import Surroundings
+from outlast._internal.systems.patroni.simulation.model.postgres import Branch, VirtualServer
+from outlast._internal.systems.patroni.simulation.model.replication import Replication
+from outlast._internal.systems.patroni.simulation.model.scheduler import VirtualProcess
 
 WRITE_BYTES: Final = 168
 """The WAL bytes that one insert writes: the row, its index entry and the commit record."""

@@ -6,8 +6,8 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from outlast.plugins.patroni.simulation.model.network import Network
-from outlast.plugins.patroni.simulation.model.scheduler import Scheduler, Signal
+from outlast._internal.systems.patroni.simulation.model.network import Network
+from outlast._internal.systems.patroni.simulation.model.scheduler import Scheduler, Signal
 
 
 @dataclass(frozen=True, slots=True)

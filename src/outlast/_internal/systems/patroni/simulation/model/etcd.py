@@ -9,9 +9,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from outlast.plugins.etcd.member import CLIENT_PORT
-from outlast.plugins.patroni.simulation.model.network import Network, retransmission_delay_s
-from outlast.plugins.patroni.simulation.model.scheduler import Scheduler, VirtualProcess
+from outlast._internal.systems.etcd.member import CLIENT_PORT
+from outlast._internal.systems.patroni.simulation.model.network import Network, retransmission_delay_s
+from outlast._internal.systems.patroni.simulation.model.scheduler import Scheduler, VirtualProcess
 
 Message = dict[str, Any]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from outlast.net.base import Rule
+from outlast._internal.lab.net.base import Rule
 
 _FIRST_RETRANSMISSION_S: Final = 0.2
 _SILENCE_MAX_S: Final = 10.0

@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final, Literal
 
-from outlast.plugins.patroni.simulation.model.environment import ServerSettings, Surroundings
-from outlast.plugins.patroni.simulation.model.scheduler import VirtualProcess
-from outlast.units import format_lsn as format_lsn
+from outlast._internal.base.units import format_lsn as format_lsn
+from outlast._internal.systems.patroni.simulation.model.environment import ServerSettings, Surroundings
+from outlast._internal.systems.patroni.simulation.model.scheduler import VirtualProcess
 
 FIRST_LSN: Final = 0x3000000
 CHECKPOINT_BYTES: Final = 120

@@ -6,12 +6,12 @@ import functools
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from outlast.plugins.patroni.simulation.model.environment import Surroundings
-from outlast.plugins.patroni.simulation.model.network import retransmission_delay_s
-from outlast.plugins.patroni.simulation.model.postgres import VirtualServer
-from outlast.plugins.patroni.simulation.model.scheduler import VirtualProcess
-from outlast.plugins.postgres.servers._standby_names import standby_names
-from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.deployment.formats.standby_names import standby_names
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.systems.patroni.simulation.model.environment import Surroundings
+from outlast._internal.systems.patroni.simulation.model.network import retransmission_delay_s
+from outlast._internal.systems.patroni.simulation.model.postgres import VirtualServer
+from outlast._internal.systems.patroni.simulation.model.scheduler import VirtualProcess
 
 
 @dataclass(slots=True, eq=False)

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from greenlet import GreenletExit, getcurrent, greenlet
 
-from outlast.systems.simulation import SimulationError
+from outlast._internal.lab.interfaces.simulation import SimulationError
 
 EPOCH_S: Final = 1_000_000.0
 """The initial time. It is not 0, because Patroni uses 0 to mean "long ago"."""

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.plugins.patroni.simulation.model.clients import VirtualWorker, Writes
-from outlast.plugins.patroni.simulation.model.environment import ClusterModel, Surroundings
-from outlast.plugins.patroni.simulation.model.etcd import Etcd, Message
-from outlast.plugins.patroni.simulation.model.postgres import Branch, VirtualServer
-from outlast.plugins.patroni.simulation.model.replication import Replication
-from outlast.plugins.patroni.simulation.model.scheduler import Scheduler
+from outlast._internal.systems.patroni.simulation.model.clients import VirtualWorker, Writes
+from outlast._internal.systems.patroni.simulation.model.environment import ClusterModel, Surroundings
+from outlast._internal.systems.patroni.simulation.model.etcd import Etcd, Message
+from outlast._internal.systems.patroni.simulation.model.postgres import Branch, VirtualServer
+from outlast._internal.systems.patroni.simulation.model.replication import Replication
+from outlast._internal.systems.patroni.simulation.model.scheduler import Scheduler
 
 _POSITIONS: Final = re.compile(r'(?:_location|_lsn)":\d+')
 

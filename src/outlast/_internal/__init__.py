@@ -1,0 +1,1 @@
+"""Outlast's implementation. Nothing in here is public. docs/contributing/architecture.md describes the layers."""

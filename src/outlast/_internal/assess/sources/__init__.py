@@ -1,0 +1,1 @@
+"""Reads the arguments of ``outlast assess`` as a cluster."""

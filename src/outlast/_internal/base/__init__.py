@@ -1,0 +1,1 @@
+"""Configuration, errors, secrets, units and the registry of plugins."""

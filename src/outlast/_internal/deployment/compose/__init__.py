@@ -1,0 +1,1 @@
+"""Parses a Docker Compose project, and recognises what its containers run."""

@@ -1,0 +1,1 @@
+"""Runs one drill: its workload, its faults and the wait for recovery."""

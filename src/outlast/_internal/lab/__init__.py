@@ -1,0 +1,1 @@
+"""Creates hosts and networks, and starts, observes and removes the clusters on them."""

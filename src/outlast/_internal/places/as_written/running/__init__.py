@@ -1,0 +1,1 @@
+"""Observes and controls a running lab, and injects its faults."""

@@ -1,0 +1,1 @@
+"""Builds the sealed hosts and their file systems."""

@@ -1,0 +1,1 @@
+"""Chooses the failures that an assessment tests."""

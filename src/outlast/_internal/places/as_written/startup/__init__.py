@@ -1,0 +1,1 @@
+"""Starts a lab for the first time."""

@@ -1,0 +1,1 @@
+"""Records a run, checks the record, and reports the result. Nothing in here contacts a cluster."""
