@@ -23,7 +23,7 @@ _CLONE_NEWNET = 0x40000000
 
 # Only the network's sysctls belong to the namespace. All others are the host's, so they become read-only.
 _PROTECT_HOST = """
-mount -t tmpfs tmpfs /run
+mount --no-mtab -t tmpfs tmpfs /run
 mount -t sysfs sysfs /sys
 mount -o remount,bind,ro /sys
 mount --bind /proc/sys /proc/sys
