@@ -120,9 +120,9 @@ async def test_the_workers_of_other_workloads_are_supervised(run, system, settin
 async def test_the_server_of_a_cdc_subscriber_is_supervised(run):
     spec = load_cluster("streaming", ["nodes=1", "sync=off", "postgresql.parameters.wal_level=logical"])
     async with lifecycle.temporary(spec, "other", print, keep=False) as up:
-        host = up.cluster.lab.hosts[CLIENT_HOST]
 
         async def stop_the_server():
+            host = up.cluster.lab.hosts[CLIENT_HOST]
             await PostgresServer(host, postgres_of(spec)).stop(30, "immediate")
 
         workload = "{cdc: {clients: 2, rate: 20/s, subscriber: true}}"
