@@ -58,14 +58,17 @@ def levels(states):
 
 
 def test_a_role_without_privileges_skips_what_it_cannot_see(servers):
-    assert levels(asyncio.run(attached(servers, "plain")._features())) == {"archiving": 1, "logical-slot": 1}
+    assert levels(asyncio.run(attached(servers, "plain").feature_states())) == {
+        "archiving": 1,
+        "logical-slot": 1,
+    }
 
 
 def test_features_are_observed_without_switching_wal(servers):
     cluster, segment = attached(servers, "app"), servers.sql(SEGMENT)
-    before = asyncio.run(cluster._features())
+    before = asyncio.run(cluster.feature_states())
     assert levels(before) == {"synchronous": 1, "archiving": 1, "logical-slot": 1}
-    assert levels(asyncio.run(cluster._features_again(before, now_ns()))) == levels(before)
+    assert levels(asyncio.run(cluster.recheck_features(before, now_ns()))) == levels(before)
     assert servers.sql(SEGMENT) == segment
 
     servers.sql("SELECT pg_drop_replication_slot('orders')", "ALTER SYSTEM SET archive_command = 'false'")
@@ -74,15 +77,15 @@ def test_features_are_observed_without_switching_wal(servers):
     until(
         lambda: servers.sql("SELECT 1 FROM pg_stat_archiver WHERE failed_count > 0"), "the archiver to fail"
     )
-    assert set(levels(asyncio.run(cluster._features_again(before, now_ns()))).values()) == {0}
-    assert levels(asyncio.run(cluster._features())) == {"archiving": 0}
+    assert set(levels(asyncio.run(cluster.recheck_features(before, now_ns()))).values()) == {0}
+    assert levels(asyncio.run(cluster.feature_states())) == {"archiving": 0}
 
     servers.sql("ALTER SYSTEM SET archive_command = '/bin/true'", "SELECT pg_reload_conf()", *SWITCH)
     until(
         lambda: servers.sql("SELECT 1 FROM pg_stat_archiver WHERE last_archived_time > last_failed_time"),
         "the archiver to discard a file",
     )
-    (archiving,) = asyncio.run(cluster._features_again(before[1:2], now_ns()))
+    (archiving,) = asyncio.run(cluster.recheck_features(before[1:2], now_ns()))
     assert (archiving.level, archiving.detail) == (0, "archive_command stores nothing on db1")
 
 
@@ -116,7 +119,7 @@ def test_a_missing_archive_program_is_noticed_although_no_failure_is_counted(ser
     until(lambda: servers.sql(archiver.STATE) == [(archiver.WORKING,)], "the archiver")
     assert not collected_as_failing(servers) and diagnosis(servers, "app") == []
     plain = attached(servers, "plain")
-    (before,) = (state for state in asyncio.run(plain._features()) if state.kind == "archiving")
+    (before,) = (state for state in asyncio.run(plain.feature_states()) if state.kind == "archiving")
     assert before.level == 1
 
     removed.touch()
@@ -125,7 +128,7 @@ def test_a_missing_archive_program_is_noticed_although_no_failure_is_counted(ser
     assert servers.sql("SELECT failed_count FROM pg_stat_archiver") == [(0,)]
     until(lambda: diagnosis(servers, "app") == [CheckState.BAD], "doctor to see the failure")
     for user in ("app", "plain"):
-        assert levels(asyncio.run(attached(servers, user)._features_again([before], now_ns()))) == {
+        assert levels(asyncio.run(attached(servers, user).recheck_features([before], now_ns()))) == {
             "archiving": 0
         }
     assert diagnosis(servers, "plain") == [CheckState.NOTE]
@@ -135,7 +138,7 @@ def test_a_missing_archive_program_is_noticed_although_no_failure_is_counted(ser
     servers.sql("SELECT pg_stat_reset_shared('archiver')")
     until(lambda: servers.sql(archiver.STATE) == [(archiver.FAILING,)], "the lab to see the failure")
     with pytest.raises(ClusterError, match="grant pg_monitor"):
-        asyncio.run(plain._features_again([replace(before, node="db2")], now_ns()))
+        asyncio.run(plain.recheck_features([replace(before, node="db2")], now_ns()))
 
 
 def test_a_running_archiver_fails_only_after_a_minute_without_progress(servers):

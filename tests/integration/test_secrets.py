@@ -171,7 +171,7 @@ def test_a_stored_run_has_no_secret(tmp_path, monkeypatch):
     monkeypatch.setattr(stored_configuration, "service_of", lambda *_: None)
     lab = SimpleNamespace(hosts={spec.nodes[0].name: SimpleNamespace(folder=tmp_path)})
     cluster = SimpleNamespace(
-        spec=spec, lab=lab, credentials=SimpleNamespace(passwords={}), _config_files=["*.conf"]
+        spec=spec, lab=lab, credentials=SimpleNamespace(passwords={}), config_file_patterns=["*.conf"]
     )
     document = RunDocument("d", "patroni", "fast", 1, "", "", "pass", drill={"notes": WITH_SECRET})
     save_run(run, partition_history(), stored_configuration.without_secrets(document))

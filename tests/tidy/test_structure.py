@@ -19,14 +19,6 @@ ROOT: Final = Path(__file__).parents[2]
 PACKAGES: Final = ("outlast", "raftlog")
 FUNCTION_LINES_MAX: Final = 70
 PARAMETERS_MAX: Final = 7
-PRIVATE_NAMES_TO_MOVE: Final = {
-    "outlast._internal.places.kubernetes.discovery.pod_groups._groups",
-    "outlast._internal.places.kubernetes.discovery.pod_groups._lasting_pods",
-    "outlast._internal.places.kubernetes.operators.cloudnative._outage_s",
-    "outlast._internal.places.kubernetes.pod_removal._RefusedError",
-    "outlast._internal.postgres.clients.program_files._is_visible",
-}
-"""The private names that other modules still import. Do not add to them."""
 
 Function: TypeAlias = ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -105,8 +97,8 @@ def test_there_are_no_import_cycles(modules: list[Module]) -> None:
 
 
 def test_no_module_imports_a_private_name_from_another(modules: list[Module]) -> None:
-    """A name that modules share has no underscore. If it is not a public promise, its module is private."""
-    allowed = {module.name for module in modules} | PRIVATE_NAMES_TO_MOVE
+    """A name that modules share has no underscore. Everything in ``outlast._internal`` is private anyway."""
+    allowed = {module.name for module in modules}
     found = [
         f"{module.name} imports {node.module}.{alias.name}"
         for module in modules

@@ -104,10 +104,11 @@ class LabContract:
         self, request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
     ) -> Iterator[Cluster]:
         """Yield the running cluster. Override this fixture to use a lab of your own."""
-        shared = type(self)._shared
+        cls = type(self)
+        shared = cls._shared
         if shared is None:
             folder = tmp_path_factory.mktemp("contract") / ODD_FOLDER
-            shared = type(self)._shared = folder, SharedLab(lambda: lab_up(folder, "contract", self.spec()))
+            shared = cls._shared = folder, SharedLab(lambda: lab_up(folder, "contract", self.spec()))
         state, lab = shared
         with lab.for_test(request.session) as name, pytest.MonkeyPatch.context() as patch:
             patch.setenv("OUTLAST_STATE", str(state))

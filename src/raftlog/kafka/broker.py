@@ -39,14 +39,14 @@ class KafkaBroker:
         self.fetches = FetchService(node, self.backpressure)
         self.time_searches = asyncio.Semaphore(2)
         """Limits concurrent searches by timestamp, each of which can hold a batch that decompresses to 64 MiB."""
-        self._listener = "kafka"
+        self.listener_name = "kafka"
         self._ready_loop = node.controller.ready_loop
         self._core = node.controller.core
 
     def published(self) -> KafkaBroker:
         """Return a copy of this broker for the second listener, which advertises the ``published`` addresses."""
         other = copy.copy(self)
-        other.listen, other._listener = self.settings.published_listen, "published"
+        other.listen, other.listener_name = self.settings.published_listen, "published"
         return other
 
     # --- leader and members -------------------------------------------------------------------------------
@@ -77,7 +77,7 @@ class KafkaBroker:
         If a member has no address for this listener, its ordinary ``kafka`` address is used.
         """
         return {
-            node: address.get(self._listener) or address["kafka"]
+            node: address.get(self.listener_name) or address["kafka"]
             for node, address in self.node.members.addresses().items()
         }
 

@@ -41,14 +41,14 @@ async def test_a_fix_is_verified_only_once_the_whole_list_has_run_with_it(assess
 
 async def test_without_a_stated_budget_only_the_list_and_its_fix_run_over(assess):
     labs = ScriptedLabs(lossy)
-    result = await assess(labs, budget_s=100, _may_run_over=True)
+    result = await assess(labs, budget_s=100, may_run_over=True)
     assert (result.ended, result.recommendation.verified, len(labs.runs)) == ("complete", True, 6)
 
 
 @pytest.mark.parametrize("loses_writes", [True, False])
 async def test_a_precaution_joins_a_fix_but_is_not_one_by_itself(assess, monkeypatch, loses_writes):
     precaution = Remedy({"patroni.failsafe_mode": True}, "Upgrade too.")
-    monkeypatch.setattr(type(system("patroni")), "_precautions", lambda *_: [precaution])
+    monkeypatch.setattr(type(system("patroni")), "fix_precautions", lambda *_: [precaution])
     fix = (await assess(ScriptedLabs(lossy if loses_writes else lambda *_: Happening()))).recommendation
     if loses_writes:
         assert fix.verified and fix.settings == {"sync": "on", "patroni.failsafe_mode": True}

@@ -67,7 +67,7 @@ async def test_a_wait_by_design_fails_without_an_rto_and_shows_the_choice(assess
 async def test_accepting_those_waits_passes(assess, strict, suffix):
     accepted = tuple(name + suffix for name in WAITS)
     result = await assess(
-        ScriptedLabs(two_strict_nodes), spec=strict, _selection=FailureSelection(accepted=accepted)
+        ScriptedLabs(two_strict_nodes), spec=strict, selection=FailureSelection(accepted=accepted)
     )
     assert result.verdict == "pass"
 

@@ -103,7 +103,7 @@ async def test_a_cluster_that_does_not_start_is_reported_with_its_own_error(asse
 async def test_the_corrections_get_a_round_before_a_remedy_that_erases_data(
     assess, monkeypatch, corrections_help
 ):
-    erase = Remedy({"patroni.loop_wait": 1}, "It erases data.", _erases_data=True)
+    erase = Remedy({"patroni.loop_wait": 1}, "It erases data.", erases_data=True)
 
     def remedied(_self, _spec, settings):
         texts = ["patroni.retry_timeout=4"]  # stands for the corrections
@@ -116,7 +116,7 @@ async def test_the_corrections_get_a_round_before_a_remedy_that_erases_data(
         return Happening(rejoins=is_corrected or "loop_wait" in spec.patroni)
 
     monkeypatch.setattr(type(system("patroni")), "remedies", lambda *_: [erase])
-    monkeypatch.setattr(type(system("patroni")), "_remedied", remedied)
+    monkeypatch.setattr(type(system("patroni")), "remedied_spec", remedied)
     error = ReviewItem(file="db1.yml", line=5, severity="error", summary="pg_hba rejects the login")
     result = await assess(ScriptedLabs(script), review=(error,))
     assert result.recommendation.settings == ({} if corrections_help else erase.settings)

@@ -54,7 +54,7 @@ class ScriptedPlace:
         return ()
 
     def review(self, spec):
-        return system(spec.system)._review(spec)
+        return system(spec.system).review_files(spec)
 
     def replay(self, failure, _seed):
         return f"again {failure}"
@@ -79,8 +79,8 @@ async def assessed(place, store, **selection):
         seed=1,
         replay="",
         budget_s=math.inf,
-        _place=place,
-        _selection=FailureSelection(**selection),
+        place=place,
+        selection=FailureSelection(**selection),
     )
     return await Assessor(request, lambda _line: None).run(store, None, None)
 
@@ -141,8 +141,8 @@ def test_a_remedy_that_no_run_will_try_must_treat_the_identified_cause(causes, k
         kind=FindingKind.SLOW_RECOVERY, drill=drill, outage_s=40, causes=causes, rto_s=28
     )
     assert system("patroni").remedies(spec, symptom)
-    assert not system("patroni").remedies(spec, replace(symptom, _outlasted_failover=True))
-    offered = system("patroni").remedies(spec, replace(symptom, _is_untestable=True))
+    assert not system("patroni").remedies(spec, replace(symptom, outlasted_failover=True))
+    offered = system("patroni").remedies(spec, replace(symptom, is_untestable=True))
     assert {key for remedy in offered for key in remedy.settings if key.endswith("ttl")} == keys
     assert bool(offered) == bool(keys)
 

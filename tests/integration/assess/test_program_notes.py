@@ -36,7 +36,7 @@ async def test_what_the_runs_did_not_check_is_one_warning(assess, program, warni
     template = stored_drill({"workload": {"command": {"argv": ["true"]}}}, "test")
     failures = tuple(ProgramCatalog(spec, template).failures())[:2]
     assessment = await assess(
-        ScriptedLabs(script), rto_s=60, spec=spec, _program=AssessedProgram("true", failures, ())
+        ScriptedLabs(script), rto_s=60, spec=spec, program=AssessedProgram("true", failures, ())
     )
     assert (assessment.verdict, len(assessment.tested)) == ("pass", 2)
     assert assessment.warnings == warnings

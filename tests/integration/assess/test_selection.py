@@ -30,7 +30,7 @@ def lossy(drill, spec):
 
 async def test_selected_failures_that_pass_are_not_a_pass_in_any_format(assess):
     labs = ScriptedLabs(lossy)
-    result = await assess(labs, simulate=True, _selection=FailureSelection(only=("blip",)))
+    result = await assess(labs, simulate=True, selection=FailureSelection(only=("blip",)))
     assert [drill.name for drill, _ in labs.runs] == ["blip"]
     assert (result.selected_verdict, result.not_selected) == ("pass", ("partition", "manager"))
     assert summary(result).startswith(
@@ -45,7 +45,7 @@ async def test_selected_failures_that_pass_are_not_a_pass_in_any_format(assess):
 
 async def test_a_fix_runs_only_against_the_selected_failures(assess):
     labs = ScriptedLabs(lossy)
-    result = await assess(labs, _selection=FailureSelection(only=("partition",)))
+    result = await assess(labs, selection=FailureSelection(only=("partition",)))
     assert {(drill.name, spec.sync) for drill, spec in labs.runs} == {
         ("partition", "off"),
         ("partition", "on"),
@@ -58,7 +58,7 @@ async def test_a_fix_runs_only_against_the_selected_failures(assess):
 
 async def test_an_accepted_failure_is_shown_but_neither_fails_nor_gets_a_fix(assess):
     labs = ScriptedLabs(lossy)
-    result = await assess(labs, _selection=FailureSelection(accepted=("partition", "blip")))
+    result = await assess(labs, selection=FailureSelection(accepted=("partition", "blip")))
     assert (result.verdict, result.recommendation, len(labs.runs), result.warnings) == ("pass", None, 3, ())
     assert "survived 2 of 3 tested failures, with 1 accepted failure;" in document(result)["summary"]
     assert "partition 5 writes [accepted]" in summary(result) and "[FAIL]" not in summary(result)
@@ -76,7 +76,7 @@ async def test_a_fix_for_another_failure_is_verified_although_the_accepted_one_r
             return Happening(two_writers_s=3)
         return lossy(drill, spec)
 
-    result = await assess(ScriptedLabs(script), _selection=FailureSelection(accepted=("manager",)))
+    result = await assess(ScriptedLabs(script), selection=FailureSelection(accepted=("manager",)))
     assert (result.recommendation.settings, result.recommendation.verified) == ({"sync": "on"}, True)
     assert "2 of the 3 failures met your objectives" in result.recommendation.result
     assert result.verdict == "fail" and "It also has 1 accepted failure." in summary(result)
@@ -84,7 +84,7 @@ async def test_a_fix_for_another_failure_is_verified_although_the_accepted_one_r
 
 async def test_accepting_every_failure_does_not_pass_a_cluster_that_was_never_tested(assess):
     labs = ScriptedLabs(lambda *_: Happening(took_effect=False))
-    result = await assess(labs, _selection=FailureSelection(accepted=("partition", "manager", "blip")))
+    result = await assess(labs, selection=FailureSelection(accepted=("partition", "manager", "blip")))
     assert result.verdict == "unknown"
 
 
@@ -114,12 +114,12 @@ async def test_accepted_downtime_does_not_excuse_a_cluster_that_ends_without_a_p
         end.document.update(transitions=[], replicas_equal=None)
         return end
 
-    result = await assess(ScriptedLabs(script), _selection=ONLY_DOWNTIME)
+    result = await assess(ScriptedLabs(script), selection=ONLY_DOWNTIME)
     assert result.verdict == "fail"
 
 
 async def test_accepted_downtime_is_shown_and_passes(assess):
-    result = await assess(slow_partition(), _selection=ONLY_DOWNTIME)
+    result = await assess(slow_partition(), selection=ONLY_DOWNTIME)
     assert (result.verdict, result.recommendation) == ("pass", None)
     assert "[accepted]" in summary(result) and "[FAIL]" not in summary(result)
     assert "You accept" not in summary(result) and "downtime accepted" in html(result)
@@ -132,7 +132,7 @@ async def test_accepted_downtime_is_shown_and_passes(assess):
     [({"lost": 5}, "lost_writes"), ({"two_writers_s": 3}, "two_writers"), ({"rejoins": False}, "no_rejoin")],
 )
 async def test_accepted_downtime_excuses_no_other_finding(assess, also, kind):
-    result = await assess(slow_partition(**also), _selection=ONLY_DOWNTIME)
+    result = await assess(slow_partition(**also), selection=ONLY_DOWNTIME)
     assert result.verdict == "fail"
     assert [finding.kind for finding in result.findings if not finding.accepted] == [kind]
     assert "[FAIL]" in summary(result) and "which passed" not in summary(result)
@@ -143,7 +143,7 @@ async def test_a_fix_for_data_loss_may_cost_accepted_downtime(assess):
         is_slow = drill.name == "partition" and spec.sync != "off"
         return Happening(outage_s=500) if is_slow else lossy(drill, spec)
 
-    result = await assess(ScriptedLabs(script), _selection=ONLY_DOWNTIME)
+    result = await assess(ScriptedLabs(script), selection=ONLY_DOWNTIME)
     assert (result.recommendation.settings, result.recommendation.verified) == ({"sync": "on"}, True)
 
 
@@ -157,7 +157,7 @@ async def test_accepted_downtime_does_not_pass_if_data_loss_could_not_be_checked
         )
         return end
 
-    assert (await assess(ScriptedLabs(script), _selection=ONLY_DOWNTIME)).verdict == "unknown"
+    assert (await assess(ScriptedLabs(script), selection=ONLY_DOWNTIME)).verdict == "unknown"
 
 
 def test_a_dry_run_lists_the_selected_failures_and_starts_nothing():
@@ -206,5 +206,5 @@ async def test_the_progress_says_why_a_failure_runs_again(assess, monkeypatch):
     lines: list[str] = []
     report = "outlast._internal.assess.assessor.Assessor._report"
     monkeypatch.setattr(report, lambda _self, line: lines.append(line))
-    await assess(ScriptedLabs(lossy), _selection=FailureSelection(only=("partition",)))
+    await assess(ScriptedLabs(lossy), selection=FailureSelection(only=("partition",)))
     assert any(line.startswith("running again to confirm the result: ") for line in lines)

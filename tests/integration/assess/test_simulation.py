@@ -45,7 +45,7 @@ async def test_a_suspected_loss_gets_one_real_run_after_the_verdict(assess, sugg
     labs = ScriptedLabs(lambda drill, _spec: Happening(lost=lost if drill.name == "suspect" else 0))
     told = []
     result = await assess(
-        labs, simulate=True, _on_verdict=lambda so_far: told.append((so_far.verdict, len(labs.runs)))
+        labs, simulate=True, on_verdict=lambda so_far: told.append((so_far.verdict, len(labs.runs)))
     )
     assert [drill.name for drill, _ in labs.runs] == [*LIST, "suspect"]
     assert (told, result.verdict, result.simulated_with_fix) == ([("pass", 3)], "pass", False)
@@ -71,7 +71,7 @@ async def test_a_failure_is_announced_at_once_and_its_fix_is_simulated(assess, s
     )
     told = []
     result = await assess(
-        labs, simulate=True, _on_verdict=lambda so_far: told.append((so_far.verdict, len(so_far.tested)))
+        labs, simulate=True, on_verdict=lambda so_far: told.append((so_far.verdict, len(so_far.tested)))
     )
     assert told == [("fail", 1)]
     assert [spec.sync for spec in simulated] == ["on"] and result.simulated_with_fix

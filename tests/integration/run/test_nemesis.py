@@ -247,7 +247,7 @@ async def run_held(heal: str | float, down_s: float) -> tuple[Nemesis, list[int]
         released.append(now_ns())
         return True
 
-    nemesis._hold = clients_recover
+    nemesis.hold = clients_recover
     nemesis.begin(start)
     await nemesis.run(start + int(0.5 * SECOND_NS))
     return nemesis, released

@@ -289,7 +289,7 @@ def test_the_chosen_cluster_runs_as_written_and_its_fix_changes_only_its_files(t
 def test_a_worker_without_the_files_gets_the_chosen_cluster(tmp_path):
     share_hosts("prod")
     spec = assessed(".", cluster="billing").spec
-    (tmp_path / "packed").write_bytes(system(spec.system)._packed(spec))
+    (tmp_path / "packed").write_bytes(system(spec.system).packed_files(spec))
     shutil.rmtree("prod")
     known_stacks._known.clear()
     known_stacks.receive(tmp_path / "packed")
@@ -371,7 +371,7 @@ def test_a_file_of_no_cluster_is_reviewed_only_on_request_and_does_not_fail_a_la
     for arguments in (["prod", "analytics"], ["analytics/postgresql.conf"]):
         assert errors(*arguments) == {("", "fsync", "analytics/postgresql.conf")}
     spec = assessed(".").spec
-    assert "fsync" not in {item.rule for item in system(spec.system)._review(spec)}
+    assert "fsync" not in {item.rule for item in system(spec.system).review_files(spec)}
 
 
 def test_a_lone_proxy_file_is_reviewed():

@@ -78,7 +78,7 @@ async def test_a_fix_leaves_an_ignored_error_alone():
     assert [change.file for change in subject.changes({"review": "corrected"})] == ["db1.yml"]
     fixed = with_fix(subject.spec, {"review": "corrected"})
     assert system(fixed.system).illegal(fixed) is None
-    assert [item for item in system(fixed.system)._review(fixed) if item.severity == "error"] == []
+    assert [item for item in system(fixed.system).review_files(fixed) if item.severity == "error"] == []
 
 
 def test_sarif_has_each_finding_at_its_line():

@@ -62,7 +62,7 @@ async def recovers(acks, limit_s):
     """The fault began a minute ago."""
     fault = SimpleNamespace(started_ns=now_ns() - 60 * NS_PER_S)
     clients = ClientRecovery(
-        SimpleNamespace(_slack_ns=lambda _: 0, last_acks=acks), [Outage(limit=limit_s)], usual_s=30
+        SimpleNamespace(slack_ns=lambda _: 0, last_acks=acks), [Outage(limit=limit_s)], usual_s=30
     )
     return await clients.before_healing(fault, [fault])
 
@@ -94,7 +94,7 @@ async def test_a_held_fault_cannot_outlast_the_duration_limit_of_an_attached_clu
 @pytest.mark.parametrize("is_requested", [False, True])
 async def test_without_a_check_of_downtime_only_a_drill_that_asks_for_it_waits(is_requested):
     fault = SimpleNamespace(started_ns=now_ns() - 60 * NS_PER_S)
-    stuck = SimpleNamespace(_slack_ns=lambda _: 0, last_acks=lambda: {"w0": fault.started_ns})
+    stuck = SimpleNamespace(slack_ns=lambda _: 0, last_acks=lambda: {"w0": fault.started_ns})
     clients = ClientRecovery(stuck, [], usual_s=30, is_requested=is_requested)
     assert await clients.before_healing(fault, [fault]) is not is_requested
 

@@ -71,7 +71,7 @@ class Acks:
         self.looks = list(looks)
         self.asked = 0
 
-    def _slack_ns(self, wanted_ns: int) -> int:
+    def slack_ns(self, wanted_ns: int) -> int:
         return 0
 
     def last_acks(self) -> dict[str, int]:

@@ -58,7 +58,7 @@ def program_on(cluster, folder: Path, **settings):
     drill = stored_drill({"workload": {"command": {"argv": ["true"], **settings}}}, "test")
     context = LoadContext(cluster, Mock(NetnsHost, folder=folder), "libpq", folder)
     config = WorkerConfig(name="command", ops_folder=str(folder), dsn="", clients=1, workload="command")
-    return WORKLOADS["command"]._program_run(context, config, list(drill.workload.values()))
+    return WORKLOADS["command"].program_run(context, config, list(drill.workload.values()))
 
 
 async def test_the_wait_after_a_fault_lasts_for_learn_even_beyond_the_downtime_limit(tmp_path: Path) -> None:
@@ -66,7 +66,7 @@ async def test_the_wait_after_a_fault_lasts_for_learn_even_beyond_the_downtime_l
     program = program_on(lab_cluster("managed"), tmp_path, learn=learn_s)
     fault = SimpleNamespace(started_ns=now_ns() - FAULT_AGE_S * NS_PER_S)
     program._activity.fault_ns, program._awaits_parts = fault.started_ns, True
-    load = SimpleNamespace(_slack_ns=program.slack_ns, last_acks=lambda: {"command": program.last_ack_ns()})
+    load = SimpleNamespace(slack_ns=program.slack_ns, last_acks=lambda: {"command": program.last_ack_ns()})
     clients = ClientRecovery(load, [Outage(limit=DOWNTIME_LIMIT_S)], usual_s=30)
 
     assert await clients.before_healing(fault, [fault])

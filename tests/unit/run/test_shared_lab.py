@@ -112,7 +112,7 @@ async def test_a_new_lab_repeats_a_miss_but_does_not_hide_it(tmp_path, on_used, 
         seed=1,
         replay="",
         simulate=False,
-        _selection=FailureSelection(only=("network-blip",)),
+        selection=FailureSelection(only=("network-blip",)),
     )
     assessor, labs = Assessor(request, lambda _line: None), UsedLabs(on_used)
     (tmp_path / "drills").mkdir()

@@ -91,7 +91,7 @@ def test_directories_of_patroni_and_haproxy_get_the_same_list_and_a_patch():
     listed, offered = failures(plain), remedies(plain, FindingKind.SLOW_RECOVERY)
     use_directories()
     spec = read()
-    assert system(spec.system)._simulated(spec) is spec
+    assert system(spec.system).simulated_spec(spec) is spec
     assert failures(spec) == listed
     assert remedies(spec, FindingKind.SLOW_RECOVERY) == offered
     settings = {"sync": "on", "haproxy.inter": "700ms", "nodes.2.tags.nofailover": True}

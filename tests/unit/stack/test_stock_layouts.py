@@ -312,9 +312,9 @@ def test_a_chain_of_links_is_resolved_within_the_nodes_root(tmp_path, monkeypatc
     }.items():
         (tmp_path / name).symlink_to(target)
     cluster = SimpleNamespace(lab=None)
-    assert StackCluster._local_path(cluster, "db1", Path("/pg_wal")) == tmp_path / "volume/wal"
+    assert StackCluster.path_on_this_machine(cluster, "db1", Path("/pg_wal")) == tmp_path / "volume/wal"
     with pytest.raises(OSError, match="symbolic links"):
-        StackCluster._local_path(cluster, "db1", Path("/loop"))
+        StackCluster.path_on_this_machine(cluster, "db1", Path("/loop"))
 
 
 def test_the_stanza_is_that_of_the_effective_archive_command(prod):

@@ -237,11 +237,11 @@ def test_a_fix_upgrades_a_patroni_that_overwrites_the_leader_key():
     state(patroni="3.0.2", etcd="3.4.23")
     spec, as_written, new = load_cluster("site"), system("as-written"), bundled_patroni().version
     settings = {"sync": "on"}
-    for precaution in as_written._precautions(spec, review_files(["site"])):
+    for precaution in as_written.fix_precautions(spec, review_files(["site"])):
         settings |= precaution.settings
     fixed = with_fix(spec, settings)
     assert (fixed.sync, stack_of(fixed).hosts[2].versions) == ("on", {"patroni": new, "etcd": "3.4.23"})
-    assert as_written._precautions(fixed, as_written._review(fixed)) == []
+    assert as_written.fix_precautions(fixed, as_written.review_files(fixed)) == []
     steps = [step for change in changes_of(spec, settings) for step in change.steps]
     assert f"upgrade Patroni to {new} on db1, db2, db3" in steps[-1]
 

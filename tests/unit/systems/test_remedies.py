@@ -161,6 +161,6 @@ def test_a_data_directory_is_erased_only_if_nothing_else_explains_a_failed_rewin
     spec = load_cluster("patroni")
     found = symptom(spec, "primary-partition", FindingKind.NO_REJOIN, causes=(cause,) if cause else ())
     remedies = system("patroni").remedies(spec, found)
-    erasing = [remedy._erases_data for remedy in remedies if "remove_data_directory" in str(remedy.settings)]
+    erasing = [remedy.erases_data for remedy in remedies if "remove_data_directory" in str(remedy.settings)]
 
     assert erasing == ([True] if cause == "rewind-failed" else [])

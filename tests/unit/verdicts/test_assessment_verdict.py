@@ -83,7 +83,7 @@ def manager(monkeypatch):
         for name, value in answers.items():
             monkeypatch.setattr(type(system("patroni")), name, lambda *_, value=value: value)
 
-    answer(intended_wait="", remedies=[Remedy(FIX, "")], advice="", untested_failures=(), _review=())
+    answer(intended_wait="", remedies=[Remedy(FIX, "")], advice="", untested_failures=(), review_files=())
     return answer
 
 
@@ -342,7 +342,7 @@ def test_a_sequence_is_judged_on_the_recovery_after_its_last_healing(
     monkeypatch, healed_s, overload, expected, recovery_s
 ):
     monkeypatch.setattr("outlast._internal.assess.outcome.timeline_of", lambda *_: ())
-    sequence = replace(experiment(faults=2), _after_healing_s=5)
+    sequence = replace(experiment(faults=2), after_healing_s=5)
     faults = [{"at_s": 1.0, "healed_s": 3.0}, {"at_s": 2.0, "healed_s": healed_s}]
     shown = outcome(Happening(outage_s=9), sequence, faults=faults, lateness={"too_busy": overload})
     assert (verdict(case(shown, of=sequence)), shown.recovery_s) == (expected, recovery_s)
@@ -384,7 +384,7 @@ def test_a_long_outage_in_a_brief_fault_is_a_demotion_only_if_the_primary_was_di
     monkeypatch.setattr("outlast._internal.assess.outcome.timeline_of", lambda *_: ())
     shown = outcome(
         Happening(failover=False, outage_s=20),
-        replace(experiment(faults=2, tolerated=True), _after_healing_s=10),
+        replace(experiment(faults=2, tolerated=True), after_healing_s=10),
         faults=[{"at_s": 1.0, "healed_s": 19.0, "targets": [target]}],
         transitions=[{"node": "a", "source": "node", "role": role} for role in roles],
     )
@@ -439,7 +439,7 @@ HARMLESS = replace(DECISIVE, decisive=False)
         ({}, "complete", "pass"),
         ({}, "interrupted", "unknown"),
         ({"second": "impossible"}, "complete", "unknown"),
-        ({"_selection": FailureSelection(skipped=("b",))}, "complete", "unknown"),
+        ({"selection": FailureSelection(skipped=("b",))}, "complete", "unknown"),
         ({"cluster": {"differences": (HARMLESS,)}}, "complete", "pass"),
         ({"cluster": {"differences": (HARMLESS, DECISIVE)}}, "complete", "unknown"),
         ({"cluster": {"differences": (DECISIVE,), "accept_differences": True}}, "complete", "pass"),
@@ -458,9 +458,9 @@ def test_passing_runs_are_not_enough(assessed, options, ended, expected):
 def test_a_fix_that_leaves_an_error_in_the_files_is_not_verified(
     assessed, manager, monkeypatch, review, verified
 ):
-    manager(_review=(ERROR,))
+    manager(review_files=(ERROR,))
     made = assessed()
-    manager(_review=review)
+    manager(review_files=review)
     remedy = TriedRemedy(settings=FIX, cost="", verified=True, result="")
     monkeypatch.setattr(result, "recommendation_of", lambda _cases: remedy)
     assert made._recommendation([case(CLEAN)]).verified is verified

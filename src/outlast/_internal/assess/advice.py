@@ -49,7 +49,7 @@ class ReportAdvice:
         dispute = self.adopt(sighting.moves)
         if sighting.advice and not dispute:
             return sighting.advice
-        is_slow = finding.kind is FindingKind.SLOW_RECOVERY and not finding._is_risk
+        is_slow = finding.kind is FindingKind.SLOW_RECOVERY and not finding.is_risk
         if is_slow and finding.worst.outage_ended and finding.case.objectives.rto_s:
             return f"{dispute} This failure needs an RTO above {finding.size(finding.worst):.0f} s.".lstrip()
         return dispute

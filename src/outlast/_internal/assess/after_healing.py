@@ -19,7 +19,7 @@ def recovery_s(report: Document, experiment: Experiment) -> float | None:
     ``outage_s`` limit.
     """
     gap = _longest_gap(report)
-    if experiment._after_healing_s is None or gap is None:
+    if experiment.after_healing_s is None or gap is None:
         return None
     stated_s = experiment.failure.drill.checks.get("outage_s")
     if stated_s and gap["until_s"] - gap["from_s"] > stated_s:
@@ -36,7 +36,7 @@ def recovery_s(report: Document, experiment: Experiment) -> float | None:
 
 def is_late(report: Document, experiment: Experiment) -> bool:
     """Return whether the recovery after the healing took longer than its limit."""
-    taken_s, limit_s = recovery_s(report, experiment), experiment._after_healing_s
+    taken_s, limit_s = recovery_s(report, experiment), experiment.after_healing_s
     return taken_s is not None and limit_s is not None and taken_s > limit_s
 
 

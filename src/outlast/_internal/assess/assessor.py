@@ -97,12 +97,12 @@ class AssessmentRequest:
             settings to the user's own files.
         started_ns: The monotonic time from which the budget counts.
         review: The review of the user's configuration files, or None if it has yet to be made.
-        _on_verdict: Called at most once with the results so far, if the verdict is known before the end.
-        _may_run_over: Whether the assessment may exceed ``budget_s``, by up to ``_OVERTIME_S``, to finish testing
+        on_verdict: Called at most once with the results so far, if the verdict is known before the end.
+        may_run_over: Whether the assessment may exceed ``budget_s``, by up to ``_OVERTIME_S``, to finish testing
             the built-in failure scenarios and the proposed fix.
-        _place: Runs the drills on a cluster that the user's own tools built, such as an attached cluster. If None,
+        place: Runs the drills on a cluster that the user's own tools built, such as an attached cluster. If None,
             the drills run in labs.
-        _program: The user's application and the failures to test it with. It is set only if that application is
+        program: The user's application and the failures to test it with. It is set only if that application is
             assessed instead of the cluster.
     """
 
@@ -117,16 +117,16 @@ class AssessmentRequest:
     changes: Callable[[Mapping[str, object]], tuple[ConfigChange, ...]] = lambda _settings: ()
     started_ns: int = field(default_factory=now_ns)
     review: tuple[ReviewItem, ...] | None = None
-    _selection: FailureSelection = field(default_factory=FailureSelection)
-    _may_run_over: bool = False
-    _on_verdict: Callable[[Assessment], None] = lambda _assessment: None
-    _place: AssessedPlace | None = None
-    _program: AssessedProgram | None = None
+    selection: FailureSelection = field(default_factory=FailureSelection)
+    may_run_over: bool = False
+    on_verdict: Callable[[Assessment], None] = lambda _assessment: None
+    place: AssessedPlace | None = None
+    program: AssessedProgram | None = None
 
 
 def _failures_in_labs(request: AssessmentRequest, spec: ClusterSpec) -> Sequence[FailureMode]:
-    if request._program:
-        return [failure.mode for failure in request._program.failures]
+    if request.program:
+        return [failure.mode for failure in request.program.failures]
     return system(spec.system).failures(spec)
 
 
@@ -142,8 +142,8 @@ async def with_programs(request: AssessmentRequest, progress: Callable[[str], No
     check_spec(spec := _on_free_ports(request.spec))
     build_folders(spec)  # raises for a --bin that does not exist
     # Check the failure names now, so that the user learns of a typo before the download and not after it.
-    if request._selection.only or request._selection.accepted:
-        request._selection.check_names(_failures_in_labs(request, spec))
+    if request.selection.only or request.selection.accepted:
+        request.selection.check_names(_failures_in_labs(request, spec))
     await provide_programs(spec, lab_folder("assess"), progress)
     return replace(request, started_ns=request.started_ns + now_ns() - before_ns)
 
@@ -158,11 +158,11 @@ class Assessor:
 
     def __init__(self, request: AssessmentRequest, progress: Callable[[str], None]) -> None:
         self._request, self._progress = request, progress
-        self._spec = spec = system(request.spec.system)._unrepaired(_on_free_ports(request.spec))
+        self._spec = spec = system(request.spec.system).spec_without_workarounds(_on_free_ports(request.spec))
         self._started = timestamp()
-        self._place = place = request._place
+        self._place = place = request.place
         self._estimates = Estimates(
-            place.overhead_s if place else OVERHEAD_S + system(spec.system)._extra_start_s
+            place.overhead_s if place else OVERHEAD_S + system(spec.system).extra_start_s
         )
         self._excluded: list[ExcludedFailure] = []
         self._stopped = ""
@@ -170,11 +170,11 @@ class Assessor:
         self._cases: list[FailureCase] = []
         self._refused: list[UntestedItem] = []
         self._lacks_failure = False
-        self._simulates = request.simulate and not request._selection.only and place is None
+        self._simulates = request.simulate and not request.selection.only and place is None
         why_off = "--only turns the simulation off" if request.simulate else "the simulation was turned off"
         unsimulated = "the assessment ended before it" if self._simulates else why_off
         self._proposals = suspects.Proposals(
-            not_tested=[] if place or request._program else [UntestedItem(suspects.WHAT, unsimulated)]
+            not_tested=[] if place or request.program else [UntestedItem(suspects.WHAT, unsimulated)]
         )
         self._activity = ""
         self._has_told_verdict = False
@@ -183,7 +183,7 @@ class Assessor:
         self._files = DrillFiles(self._store)
         self._patches = PatchWriter(request.changes)
         self._remedied_specs: dict[tuple[str, ...], ClusterSpec] = {}
-        self._selection = request._selection
+        self._selection = request.selection
         self._not_selected: list[FailureMode] = []
         if place is None:
             check_spec(spec)
@@ -200,8 +200,8 @@ class Assessor:
         self._review = (self._review_of(spec) or ()) if request.review is None else request.review
         self._has_errors = any(item.severity == "error" for item in self._review)
         if self._has_errors and isinstance(self._cases[0].trial_with(CORRECTIONS), Trial):
-            self._cases[0]._corrections = CORRECTIONS
-        self._cases[0]._precautions = system(spec.system)._precautions(spec, self._review)
+            self._cases[0].corrections = CORRECTIONS
+        self._cases[0].precautions = system(spec.system).fix_precautions(spec, self._review)
         least_s = math.ceil(self._estimates.of(self._cases[0].experiment) + 2 * WIND_DOWN_S)
         if request.budget_s < least_s:
             raise ConfigError(
@@ -253,16 +253,16 @@ class Assessor:
         save_assessment(store, assessment)
         return assessment
 
-    def _plan(self) -> AssessmentPlan:
+    def plan(self) -> AssessmentPlan:
         """Return the plan: the failures that the ``run`` method would test, and those that it would leave out."""
         failures = (
             PlannedFailure(
                 name=case.experiment.drill.name,
                 title=case.experiment.title,
-                limit_s=case.experiment._recovery_limit_s,
-                after_healing=case.experiment._after_healing_s is not None,
+                limit_s=case.experiment.recovery_limit_s,
+                after_healing=case.experiment.after_healing_s is not None,
                 expected_s=round(self._estimates.of(case.experiment)),
-                accepted=case._is_accepted_by_name,
+                accepted=case.is_accepted_by_name,
                 downtime_accepted=case.is_downtime_accepted,
                 remaining_risk=case.experiment.failure.unavoidable,
             )
@@ -278,7 +278,7 @@ class Assessor:
         )
 
     def _review_of(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
-        return self._place.review(spec) if self._place else system(spec.system)._review(spec)
+        return self._place.review(spec) if self._place else system(spec.system).review_files(spec)
 
     def _allowed_at(self, place: AssessedPlace) -> list[FailureMode]:
         """Return the failures that can be tested in ``place``, a non-lab environment such as an attached cluster.
@@ -341,7 +341,7 @@ class Assessor:
         return ""
 
     def _experiment(self, failure: FailureMode) -> Experiment:
-        program, rto_s = self._request._program, self._request.objectives.rto_s
+        program, rto_s = self._request.program, self._request.objectives.rto_s
         if program is None:
             return experiment_of(failure, self._spec, rto_s, self._place)
         own = next(entry for entry in program.failures if entry.mode is failure)
@@ -349,7 +349,7 @@ class Assessor:
 
     def _remedied(self, experiment: Experiment, settings: Settings) -> Experiment:
         if (texts := setting_texts(settings)) not in self._remedied_specs:
-            own = system(self._spec.system)._remedied(self._spec, settings)
+            own = system(self._spec.system).remedied_spec(self._spec, settings)
             if own is None and REVIEW_KEY in settings:
                 raise UnavailableError("only files that run as written are corrected")
             self._remedied_specs[texts] = own or load_cluster(self._store / "cluster.yaml", texts)
@@ -363,8 +363,8 @@ class Assessor:
         """
         if self._place:
             return self._place.untested(self._spec)
-        if self._request._program:
-            return self._request._program.untested
+        if self._request.program:
+            return self._request.program.untested
         return system(self._spec.system).untested_failures(self._spec)
 
     @property
@@ -378,7 +378,7 @@ class Assessor:
 
     @property
     def _budget_s(self) -> float:
-        runs_over = self._request._may_run_over and not self._is_complete
+        runs_over = self._request.may_run_over and not self._is_complete
         return self._request.budget_s + (_OVERTIME_S if runs_over else 0)
 
     @property
@@ -394,7 +394,7 @@ class Assessor:
         self._activity = activity
         self._report(activity)
 
-    def _headline(self) -> str:
+    def headline(self) -> str:
         if math.isinf(self._budget_s):
             return f"{_clock(self._elapsed_s)} elapsed"
         left = _clock(max(0.0, min(self._budget_s, self._deadline_s) - self._elapsed_s))
@@ -402,7 +402,7 @@ class Assessor:
             filter(None, [f"{_clock(self._elapsed_s)} elapsed, at most {left} left", self._activity])
         )
 
-    def _statuses(self, labs: Executor | None) -> list[TrialStatus]:
+    def statuses(self, labs: Executor | None) -> list[TrialStatus]:
         return list(statuses(self._cases, self._estimates, labs))
 
     async def _simulate(self, executor: Executor) -> None:
@@ -413,7 +413,7 @@ class Assessor:
         cases = self._fixed if result.recommendation_of(self._cases) else []
         cases = cases or listed(self._cases)
         spec, settings = cases[0].experiment.spec, cases[0].first.settings
-        simulated = system(spec.system)._simulated(spec)
+        simulated = system(spec.system).simulated_spec(spec)
         share_s = min(self._request.budget_s * SIMULATED_SHARE, _SEARCH_MAX_S)
         seconds = min(share_s, self._left_s / suspects.OVERRUN)
         reason = (
@@ -467,7 +467,7 @@ class Assessor:
                     trial = self._next(places)
                     if trial is None:
                         break
-                    trial.is_running, trial._started_ns = True, now_ns()
+                    trial.is_running, trial.started_ns = True, now_ns()
                     tasks[trial] = asyncio.create_task(self._run_trial(trial, labs))
                     running.add(tasks[trial])
                 if not running:
@@ -506,7 +506,7 @@ class Assessor:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(None if math.isinf(self._left_s) else self._left_s):
                     while trial := next_trial(self._cases, self._estimates, self._left_s, 1):
-                        trial.is_running, trial._started_ns = True, now_ns()
+                        trial.is_running, trial.started_ns = True, now_ns()
                         await self._run_trial(trial, None)
                         await self._checkpoint()
         except PlaceUnusableError as error:
@@ -532,7 +532,7 @@ class Assessor:
         experiment, began_ns, label = trial.experiment, now_ns(), label_of(trial)
         seed = self._request.seed + len(trial.outcomes)
         self._files.write(trial)
-        if isinstance(labs, LocalLabs) and experiment._is_cpu_bound and not experiment._program:
+        if isinstance(labs, LocalLabs) and experiment.is_cpu_bound and not experiment.program:
             labs.protect(trial.file)
         if not trial.outcomes:
             self._report(f"running: {label}")
@@ -552,8 +552,8 @@ class Assessor:
             trial.is_running = False
         trial.outcomes.append(outcome)
         if outcome.is_evidence:
-            trial._took_s = seconds_between(began_ns, now_ns())
-            self._estimates.learn(experiment, trial._took_s)
+            trial.took_s = seconds_between(began_ns, now_ns())
+            self._estimates.learn(experiment, trial.took_s)
         if outcome.found:
             summaries = "; ".join(sighting.summary for sighting in outcome.found.values())
             self._report(f"found: {label}: {summaries}")
@@ -581,7 +581,7 @@ class Assessor:
             return outcome_of(await self._place.run(run), experiment, seed, None)
         words = ["drill", trial.file, "--seed", str(seed), *self._files.packed_option(trial)]
         # The user's program may leave anything behind in a lab, so each of its runs gets a new lab.
-        if experiment._program:
+        if experiment.program:
             return program_outcome(await labs.run(words), experiment, seed)
         if not isinstance(labs, LocalLabs) or trial.outcomes or trial.suspected:
             return outcome_of(await labs.run(words), experiment, seed, trial.suspected)
@@ -620,11 +620,11 @@ class Assessor:
         is_complete = self._is_complete
         assessment = self._assessment("complete" if is_complete else "interrupted")
         is_known = assessment.verdict == "fail" or (
-            is_complete and self._place is None and not self._request._program
+            is_complete and self._place is None and not self._request.program
         )
         if is_known and not self._has_told_verdict:
             self._has_told_verdict = True
-            self._request._on_verdict(assessment)
+            self._request.on_verdict(assessment)
         # Outside labs, the drills run one at a time and would have to wait for the diffs. In that case the diffs
         # are computed only once, at the end.
         if self._place is None:
@@ -679,12 +679,12 @@ class Assessor:
             unobserved="" if self._place else unobserved_in(spec.sections),
             assumed=assumed,
             differences_accepted=spec.accept_differences,
-            only=request._selection.only,
-            accepted=request._selection.accepted,
+            only=request.selection.only,
+            accepted=request.selection.accepted,
             not_selected=tuple(left_out),
             place=self._place.title if self._place else "",
             stopped=self._stopped,
-            program=request._program.command if request._program else "",
+            program=request.program.command if request.program else "",
         )
         return self._place.completed(assessment) if self._place else assessment
 

@@ -63,8 +63,8 @@ class Trial:
     outcomes: list[RunOutcome] = field(default_factory=list)
     is_running: bool = False
     file: str = ""
-    _started_ns: int = field(default=0, init=False)
-    _took_s: float = field(default=0.0, init=False)
+    started_ns: int = field(default=0, init=False)
+    took_s: float = field(default=0.0, init=False)
 
     @property
     def is_complete(self) -> bool:
@@ -142,25 +142,25 @@ class FailureCase:
         suspicion: Suspicion | None = None,
         selection: FailureSelection | None = None,
     ) -> None:
-        self._selection = selection or FailureSelection()
+        self.selection = selection or FailureSelection()
         self.experiment = experiment
         self.objectives = objectives
         self.suspicion = suspicion
         self.first = Trial(experiment, suspected=suspicion.kind if suspicion else None)
-        self._remedied = remedied
+        self.remedied = remedied
         self._trials: dict[tuple[str, ...], Trial | str] = {}
         self._remedies: dict[FindingKind, Sequence[Remedy]] = {}
-        self._fix: _WholeFix | None = None
+        self.fix: _WholeFix | None = None
         # The next three attributes belong to the whole assessment, so only its first FailureCase uses them. They
         # hold the corrections from the configuration review, the precautionary settings to add to any fix, and the
         # rounds of runs that test each proposed fix.
-        self._corrections: Settings = {}
-        self._precautions: Sequence[Remedy] = ()
-        self._rounds: dict[tuple[str, ...], Any] = {}  # the values are _fix.FixRound objects
+        self.corrections: Settings = {}
+        self.precautions: Sequence[Remedy] = ()
+        self.rounds: dict[tuple[str, ...], Any] = {}  # the values are _fix.FixRound objects
 
-    def _set_fix(self, change: Remedy | None, parts: Mapping[FindingKind, Remedy]) -> None:
+    def set_fix(self, change: Remedy | None, parts: Mapping[FindingKind, Remedy]) -> None:
         """Record the recommended change, if there is one, and its parts for this failure's findings."""
-        self._fix = None if change is None else _WholeFix(change, parts)
+        self.fix = None if change is None else _WholeFix(change, parts)
 
     @property
     def is_essential(self) -> bool:
@@ -171,16 +171,16 @@ class FailureCase:
         return self.suspicion is None and not self.experiment.failure.tolerated
 
     @property
-    def _is_accepted_by_name(self) -> bool:
-        return self.experiment.drill.name in self._selection.accepted
+    def is_accepted_by_name(self) -> bool:
+        return self.experiment.drill.name in self.selection.accepted
 
     @property
     def is_downtime_accepted(self) -> bool:
         """Whether the user accepts this failure's downtime, and nothing else that it shows."""
-        return self.experiment.drill.name + DOWNTIME_SUFFIX in self._selection.accepted
+        return self.experiment.drill.name + DOWNTIME_SUFFIX in self.selection.accepted
 
     @property
-    def _is_settled(self) -> bool:
+    def is_settled(self) -> bool:
         """Whether this failure has been tested enough for the assessment to pass, apart from any findings.
 
         For a failure that ``--accept`` accepts entirely, one run is enough if it shows or rules out at least one
@@ -189,7 +189,7 @@ class FailureCase:
         outcomes = self.first.outcomes
         if any(outcome.is_inapplicable for outcome in outcomes):
             return True
-        if self._is_accepted_by_name:
+        if self.is_accepted_by_name:
             return any(outcome.is_evidence for outcome in outcomes)
         return self.first.is_complete and not any(outcome.has_other_failure for outcome in outcomes)
 
@@ -202,7 +202,7 @@ class FailureCase:
         if key not in self._trials:
             try:
                 self._trials[key] = Trial(
-                    self._remedied(self.experiment, settings), settings, self.first.suspected
+                    self.remedied(self.experiment, settings), settings, self.first.suspected
                 )
             except (ConfigError, UnavailableError) as error:
                 self._trials[key] = error.message
@@ -224,7 +224,7 @@ class FailureCase:
             self.objectives, outcome.acked_lost or 0, outcome.lost_window_s
         )
 
-    def _had(self, kind: FindingKind, changed: RunOutcome) -> bool:
+    def had_originally(self, kind: FindingKind, changed: RunOutcome) -> bool:
         """Return whether the user's own configuration also had this kind of finding, so that a fix did not cause it.
 
         ``changed`` is the run with the fix. A split brain in an original run can hide a slow recovery. If that run's
@@ -237,13 +237,13 @@ class FailureCase:
         masked = (run for run in self.first.showing(FindingKind.TWO_WRITERS) if kind in run.open_kinds)
         return any((run.outage_s or 0.0) >= (changed.outage_s or 0.0) for run in masked)
 
-    def _lost_recovery(self, changed: Experiment) -> str:
+    def lost_recovery(self, changed: Experiment) -> str:
         """Return a message if a change makes this failure require manual recovery, or else "".
 
         Return "" also if the failure already required it, the user accepts the failure, or it is healed at fixed times.
         """
         reason = changed.failure.needs_manual_recovery
-        is_known = self.experiment.failure.needs_manual_recovery or self._is_accepted_by_name
+        is_known = self.experiment.failure.needs_manual_recovery or self.is_accepted_by_name
         if not reason or not changed.drill.unaided or is_known or self.is_downtime_accepted:
             return ""
         symptom = ObservedSymptom(kind=FindingKind.SLOW_RECOVERY, drill=changed.drill)
@@ -279,11 +279,11 @@ class Confirmed:
     @property
     def is_accepted(self) -> bool:
         """Whether this finding is reported without failing the assessment."""
-        return self.case.suspicion is not None or self._is_covered_by_accept or self._is_allowed
+        return self.case.suspicion is not None or self._is_covered_by_accept or self.is_allowed
 
     @property
     def _is_covered_by_accept(self) -> bool:
-        return self.case._is_accepted_by_name or self._is_accepted_downtime(
+        return self.case.is_accepted_by_name or self._is_accepted_downtime(
             self.kind, self.case.first.showing(self.kind)
         )
 
@@ -296,17 +296,17 @@ class Confirmed:
         return is_repaired and not all(run.has_primary for run in runs)
 
     @property
-    def _is_allowed(self) -> bool:
+    def is_allowed(self) -> bool:
         """Whether this finding is unavoidable downtime, or data loss within the RPO."""
-        return self._is_risk or (self.kind is FindingKind.LOST_WRITES and self.case.accepts(self.worst))
+        return self.is_risk or (self.kind is FindingKind.LOST_WRITES and self.case.accepts(self.worst))
 
     @property
-    def _is_accepted_by_name(self) -> bool:
+    def is_accepted_by_name(self) -> bool:
         """Whether this finding is accepted only because the user named its failure in ``--accept``."""
-        return self._is_covered_by_accept and not self._is_allowed
+        return self._is_covered_by_accept and not self.is_allowed
 
     @property
-    def _is_risk(self) -> bool:
+    def is_risk(self) -> bool:
         """Whether this finding is downtime under a failure that is marked ``unavoidable``.
 
         Downtime does not qualify if the cluster still has no primary after all faults are healed.
@@ -328,7 +328,7 @@ class Confirmed:
         """
         experiment = self.case.experiment
         is_downtime = self.kind in (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY)
-        if not is_downtime or not experiment.drill.unaided or self._is_risk or experiment._program:
+        if not is_downtime or not experiment.drill.unaided or self.is_risk or experiment.program:
             return ""
         has_waited = self.kind is FindingKind.SLOW_RECOVERY and not self.worst.outage_ended
         if has_waited and experiment.failure.needs_manual_recovery:
@@ -341,7 +341,7 @@ class Confirmed:
 
         It comes from the first run that showed the finding, so that later runs do not change the remedies.
         """
-        outcome, place = self.case.first.showing(self.kind)[0], self.case.experiment._place
+        outcome, place = self.case.first.showing(self.kind)[0], self.case.experiment.place
         return ObservedSymptom(
             kind=self.kind,
             drill=self.case.experiment.drill,
@@ -349,8 +349,8 @@ class Confirmed:
             two_writers_s=outcome.two_writers_s,
             causes=outcome.found[self.kind].rules,
             rto_s=self.case.objectives.rto_s,
-            _outlasted_failover=outcome.found[self.kind].step == "routing" and not outcome.outage_ended,
-            _is_untestable=place is not None and not place.tries_fixes,
+            outlasted_failover=outcome.found[self.kind].step == "routing" and not outcome.outage_ended,
+            is_untestable=place is not None and not place.tries_fixes,
         )
 
     def candidates(self) -> Sequence[Remedy]:
@@ -362,9 +362,9 @@ class Confirmed:
         There are also none if the configuration stops writes on purpose (``intended_wait``). A fix for that
         downtime would give up durability, and the fix for the resulting data loss would bring the downtime back.
         """
-        if self.case.suspicion or self._is_covered_by_accept or self._is_risk or self.intended_wait:
+        if self.case.suspicion or self._is_covered_by_accept or self.is_risk or self.intended_wait:
             return ()
-        return () if self.case.experiment._program else self.case.remedies_for(self.symptom)
+        return () if self.case.experiment.program else self.case.remedies_for(self.symptom)
 
     def remedy(self) -> tuple[Remedy, Attempt] | None:
         """Return the remedy to report for this finding, with its test result, or None if there is no viable remedy.
@@ -373,7 +373,7 @@ class Confirmed:
         assessment, the remedy is the part of the change that addresses this finding. If no part does, the remedy is
         the whole change. In all other cases, the remedy is the smallest candidate that no run has refuted.
         """
-        if (fix := self.case._fix) and not self.is_accepted:
+        if (fix := self.case.fix) and not self.is_accepted:
             attempt, own = self.attempt(fix.change.settings), fix.parts.get(self.kind)
             if attempt.proof is Proof.FAILED or (own is None and attempt.proof is Proof.OPEN):
                 return None
@@ -396,7 +396,7 @@ class Confirmed:
         if isinstance(trial, str):
             return Attempt(Proof.FAILED, f"it cannot be run here: {trial}")
         for outcome in trial.outcomes:
-            if objection := self.case._lost_recovery(trial.experiment) or self._objection(outcome):
+            if objection := self.case.lost_recovery(trial.experiment) or self._objection(outcome):
                 return Attempt(Proof.FAILED, objection, trial, outcome)
         doubts = [self._doubt(outcome, trial.experiment) for outcome in trial.outcomes]
         clean, needed = doubts.count(""), self._clean_runs_needed
@@ -424,7 +424,7 @@ class Confirmed:
                 continue
             if self._is_accepted_downtime(kind, [outcome]):
                 continue
-            if kind is self.kind or not self.case._had(kind, outcome):
+            if kind is self.kind or not self.case.had_originally(kind, outcome):
                 return sighting.summary
         limit_s = self.case.experiment.outage_limit_s + self.case.experiment.allowance_s
         if self.kind is FindingKind.SLOW_RECOVERY and not outcome.gap and (outcome.outage_s or 0.0) > limit_s:
@@ -480,8 +480,8 @@ def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
         rank = (not is_verified, not is_started, -finding.size(finding.worst))
         is_loss = finding.kind is FindingKind.LOST_WRITES
         causes = frozenset(finding.worst.found[finding.kind].rules if is_loss else ())
-        risk = finding.case.experiment.failure.unavoidable if finding._is_risk else ""
-        standing = (finding.is_accepted, finding._is_accepted_by_name, risk, finding.case.suspicion is None)
+        risk = finding.case.experiment.failure.unavoidable if finding.is_risk else ""
+        standing = (finding.is_accepted, finding.is_accepted_by_name, risk, finding.case.suspicion is None)
         key = (finding.kind, standing, finding.by_design, causes, cure)
         groups.setdefault(key, []).append((rank, finding))
     members = [

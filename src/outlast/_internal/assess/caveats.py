@@ -27,8 +27,8 @@ def run_caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
     if archiver_errors:
         already_broken.pop(FeatureKind.ARCHIVING, None)
     yield from already_broken.values()
-    if cases[0].experiment._program and cases[0].objectives.rto_s is None:
-        limit_s = max(case.experiment._recovery_limit_s for case in cases)
+    if cases[0].experiment.program and cases[0].objectives.rto_s is None:
+        limit_s = max(case.experiment.recovery_limit_s for case in cases)
         yield f"Without --rto, your program was allowed up to {limit_s:g} s of downtime."
     yield from _side_effects(cases)
     yield from rpo_caveat(cases)

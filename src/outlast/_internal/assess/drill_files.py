@@ -40,7 +40,7 @@ class DrillFiles:
         self._count += 1
         name = f"{self._count:02}-{experiment.drill.name}{'-remedy' if trial.settings else ''}.yaml"
         file = self._store / "drills" / name
-        write_private(file, written_drill(experiment.drill, None if experiment._place else experiment.spec))
+        write_private(file, written_drill(experiment.drill, None if experiment.place else experiment.spec))
         trial.file = str(file)
 
     def packed_option(self, trial: Trial) -> list[str]:
@@ -50,7 +50,7 @@ class DrillFiles:
         """
         if (key := setting_texts(trial.settings)) not in self._packed:
             spec, option = trial.experiment.spec, []
-            if content := system(spec.system)._packed(spec):
+            if content := system(spec.system).packed_files(spec):
                 # The archive contains passwords, so use an unnamed file, which not even SIGKILL can leave behind.
                 file = self._opened.enter_context(tempfile.TemporaryFile())  # noqa: SIM115
                 file.write(content)

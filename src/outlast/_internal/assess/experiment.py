@@ -40,15 +40,15 @@ class Experiment:
 
     Attributes:
         drill: The scenario's drill, with the assessment's limits as its checks. They do not include the RPO or
-            ``_after_healing_s``, which only the assessment applies.
+            ``after_healing_s``, which only the assessment applies.
         model_s: The longest outage that the cluster's settings allow for one failover.
         outage_limit_s: The drill's limit on downtime.
         allowance_s: The margin that is subtracted from the user's recovery time objective. Downtime
             depends on when in the cluster manager's polling loop a fault happens, and a run may miss the worst moment.
             The margin is the extra downtime of the worst moment, capped in ``_with_limits``.
-        _after_healing_s: The limit on the recovery time after healing, for a standard failure healed at fixed times.
-        _place: The environment in which the experiment runs, or None for a lab.
-        _program: The scenario's program-specific details if it tests the user's own program, or else None.
+        after_healing_s: The limit on the recovery time after healing, for a standard failure healed at fixed times.
+        place: The environment in which the experiment runs, or None for a lab.
+        program: The scenario's program-specific details if it tests the user's own program, or else None.
     """
 
     failure: FailureMode
@@ -57,9 +57,9 @@ class Experiment:
     model_s: float
     outage_limit_s: float
     allowance_s: float = 0.0
-    _after_healing_s: float | None = None
-    _place: AssessedPlace | None = None
-    _program: ProgramFailure | None = None
+    after_healing_s: float | None = None
+    place: AssessedPlace | None = None
+    program: ProgramFailure | None = None
 
     @property
     def title(self) -> str:
@@ -72,16 +72,16 @@ class Experiment:
         return not self.failure.needs_manual_recovery and not _is_brief(self.failure)
 
     @property
-    def _recovery_limit_s(self) -> float:
+    def recovery_limit_s(self) -> float:
         """The limit on recovery time, as it is shown to the user.
 
-        The margin ``allowance_s`` is added back. If ``_after_healing_s`` is set, the limit counts from the healing.
+        The margin ``allowance_s`` is added back. If ``after_healing_s`` is set, the limit counts from the healing.
         """
-        limit_s = self.outage_limit_s if self._after_healing_s is None else self._after_healing_s
+        limit_s = self.outage_limit_s if self.after_healing_s is None else self.after_healing_s
         return round(limit_s + self.allowance_s, 1)
 
     @property
-    def _is_cpu_bound(self) -> bool:
+    def is_cpu_bound(self) -> bool:
         """Whether the downtime is spent computing, as in crash recovery, rather than waiting for a timeout."""
         timeline = self.drill.timeline
         return len(timeline) == 1 and any(
@@ -118,7 +118,7 @@ def experiment_of(
     if place is None:
         routed = with_route(spec, experiment.drill.route)
         preflight(plan_drill(experiment.drill, routed), routed)
-    return replace(experiment, _place=place)
+    return replace(experiment, place=place)
 
 
 def _with_limits(failure: FailureMode, spec: ClusterSpec, rto_s: float | None) -> Experiment:
@@ -139,16 +139,16 @@ def under_remedy(first: Experiment, spec: ClusterSpec, rto_s: float | None) -> E
     If ``spec`` has its own scenario for the same failure, that scenario is used, because its targets and its limit suit
     the new settings. Otherwise, the scenario of ``first`` is used, with its times scaled to the new timeouts.
     """
-    return experiment_of(_same_failure(first, spec) or _retimed(first, spec), spec, rto_s, first._place)
+    return experiment_of(_same_failure(first, spec) or _retimed(first, spec), spec, rto_s, first.place)
 
 
 def _same_failure(first: Experiment, spec: ClusterSpec) -> FailureMode | None:
     """Return the scenario that tests the failure of ``first`` on ``spec``, under the name of ``first``."""
     name = first.drill.name
-    for failure in failures_of(spec, first._place):
+    for failure in failures_of(spec, first.place):
         if failure.drill.name == name:
             return failure
-        if failure._replaces == name:
+        if failure.replaces == name:
             return replace(failure, drill=replace(failure.drill, name=name, title=first.drill.title))
     return None
 
@@ -207,7 +207,7 @@ def _limited(failure: FailureMode, spec: ClusterSpec, model_s: float, allowed_s:
     checks = {**drill.checks, "acked_lost": 0, "two_writers_s": 0, "outage_s": limit_s}
     drill = replace(drill, checks=checks, fast_forward=False, unaided=is_held)
     after_healing_s = None if is_held or failure.origin == "simulation" else min(allowed_s, limit_s)
-    return Experiment(failure, spec, drill, model_s, limit_s, _after_healing_s=after_healing_s)
+    return Experiment(failure, spec, drill, model_s, limit_s, after_healing_s=after_healing_s)
 
 
 def _is_brief(failure: FailureMode) -> bool:

@@ -47,17 +47,17 @@ class FixRound:
         if self.cases or self.refused:
             return
         settings, lead = self.remedy.settings, before[0]
-        selection, place = lead._selection, lead.experiment._place
+        selection, place = lead.selection, lead.experiment.place
 
         def remedied(experiment: Experiment, more: Settings) -> Experiment:
-            return lead._remedied(experiment, {**settings, **more})
+            return lead.remedied(experiment, {**settings, **more})
 
         trials = {case.experiment.drill.name: case.trial_with(settings) for case in before}
         specs = [trial.experiment.spec for trial in trials.values() if isinstance(trial, Trial)]
         if specs:
             spec = specs[0]
             for failure in failures_of(spec, place):
-                if failure.drill.name in trials or failure._replaces in trials:
+                if failure.drill.name in trials or failure.replaces in trials:
                     continue
                 if not selection.selects(failure.drill.name) or failure.drill.name in selection.skipped:
                     continue
@@ -78,7 +78,7 @@ class FixRound:
     def is_complete(self) -> bool:
         """Whether every failure has a verdict."""
         cases = self.cases.values()
-        return bool(cases) and not self.refused and all(case._is_settled for case in cases)
+        return bool(cases) and not self.refused and all(case.is_settled for case in cases)
 
 
 def listed(cases: Sequence[FailureCase]) -> list[FailureCase]:
@@ -115,7 +115,7 @@ def rounds_of(cases: Sequence[FailureCase]) -> list[FixRound]:
         return []
     lead, rounds = before[0], list[FixRound]()
     parts: dict[tuple[str, FindingKind], Remedy] = {}
-    change, findings = Remedy(lead._corrections, ""), list(filter(_came_first, failing(before)))
+    change, findings = Remedy(lead.corrections, ""), list(filter(_came_first, failing(before)))
     while len(rounds) < ROUNDS_MAX:
         tried = [earlier.remedy.settings for earlier in rounds]
         for finding, part in list(_proposals(findings, lead, change.settings, tried, parts)):
@@ -125,18 +125,18 @@ def rounds_of(cases: Sequence[FailureCase]) -> list[FixRound]:
             break
         if not rounds:
             change = _with_precautions(change, lead)
-        rounds.append(lead._rounds.setdefault(setting_texts(change.settings), FixRound(change)))
+        rounds.append(lead.rounds.setdefault(setting_texts(change.settings), FixRound(change)))
         findings = failing(list(rounds[-1].cases.values()))
     for case in before:
         own = {kind: part for (name, kind), part in parts.items() if name == case.experiment.drill.name}
-        case._set_fix(rounds[-1].remedy if rounds else None, own)
+        case.set_fix(rounds[-1].remedy if rounds else None, own)
     return rounds
 
 
 def obsolete(cases: Sequence[FailureCase]) -> list[Trial]:
     """Return the trials of proposed changes that have been superseded because of a later finding."""
     current = rounds_of(cases)
-    dropped = (fix_round for case in cases for fix_round in case._rounds.values() if fix_round not in current)
+    dropped = (fix_round for case in cases for fix_round in case.rounds.values() if fix_round not in current)
     return [case.first for fix_round in dropped for case in fix_round.cases.values()]
 
 
@@ -170,7 +170,7 @@ def _proposals(
         # for it.
         shared = [part for other, part in served if other.kind is finding.kind and _has_fewer(finding, other)]
         for candidate in shared[:1] or finding.candidates():
-            if candidate._erases_data and lead._corrections and not tried:
+            if candidate.erases_data and lead.corrections and not tried:
                 continue
             if any(_undoes(finding.kind, candidate, kind, part) for kind, part in chosen):
                 continue
@@ -204,7 +204,7 @@ def _undoes(kind: FindingKind, remedy: Remedy, other_kind: FindingKind, other: R
 
 def _with_precautions(change: Remedy, lead: FailureCase) -> Remedy:
     """Extend a change with each of the system's precautionary settings that can be applied to the user's cluster."""
-    for precaution in lead._precautions:
+    for precaution in lead.precautions:
         extended = _extended(change, precaution)
         if isinstance(lead.trial_with(extended.settings), Trial):
             change = extended

@@ -250,7 +250,7 @@ async def local_labs(spec: ClusterSpec, jobs: int | None) -> AsyncIterator[Calla
 
     The fork server is started at once, so that it can import its modules before the first run.
     """
-    model = system(spec.system)._simulated(spec)
+    model = system(spec.system).simulated_spec(spec)
     async with contextlib.AsyncExitStack() as opened:
         server = opened.enter_context(contextlib.closing(ForkServer([spec.system, model.system])))
 

@@ -408,7 +408,7 @@ def _summary(kind: FindingKind, check: Document, report: Document, experiment: E
         stop = f"{what} for {'' if ended else 'at least '}{value:.1f} s"
         if after_healing.is_late(report, experiment):
             late_s = after_healing.recovery_s(report, experiment)
-            limit = f"the limit for that is {experiment._after_healing_s:g} s"
+            limit = f"the limit for that is {experiment.after_healing_s:g} s"
             return f"{stop}, {late_s:.1f} s of it after the healing; {limit}"
         if not ended and experiment.failure.unavoidable and experiment.failure.drill.checks.get("outage_s"):
             return f"{what} for as long as the fault lasted: {experiment.failure.unavoidable}"

@@ -49,7 +49,7 @@ def program_experiment(failure: ProgramFailure, rto_s: float | None) -> Experime
     # Set no limit on lost writes, because the default already allows none. An explicit limit requires commits to
     # measure, so a read-only program would get no verdict.
     drill = replace(drill, checks={"outage_s": limit_s}, duration_s=duration_s)
-    return replace(experiment, drill=drill, outage_limit_s=limit_s, _program=failure)
+    return replace(experiment, drill=drill, outage_limit_s=limit_s, program=failure)
 
 
 def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcome:
@@ -118,7 +118,7 @@ def _has_moved_back(report: Document) -> bool:
 
 def _had_no_commit(report: Document, experiment: Experiment) -> bool:
     """Return whether a fault waited for the program to commit, and no commit came."""
-    waits = experiment._program is not None and experiment._program.commit_wait_s > 0
+    waits = experiment.program is not None and experiment.program.commit_wait_s > 0
     return waits and any(fault["effective"] is False for fault in report["faults"])
 
 

@@ -60,7 +60,7 @@ def verdict_of(cases: Sequence[FailureCase], *, is_partial: bool) -> Literal["pa
     """
     if any(not finding.is_accepted for case in cases for finding in case.findings()):
         return "fail"
-    is_covered = any(map(_evidence, listed(cases))) and all(case._is_settled for case in listed(cases))
+    is_covered = any(map(_evidence, listed(cases))) and all(case.is_settled for case in listed(cases))
     return "pass" if is_covered and not is_partial else "unknown"
 
 
@@ -82,7 +82,7 @@ def findings_of(cases: Sequence[FailureCase], seed: int) -> tuple[AssessedFindin
 
 
 def _replay(trial: Trial | None, seed: int) -> str:
-    if trial and (place := trial.experiment._place):
+    if trial and (place := trial.experiment.place):
         return "" if trial.settings else place.replay(trial.experiment.drill.name, seed)
     return shlex.join(["outlast", "drill", trial.file, "--seed", str(seed)]) if trial and trial.file else ""
 
@@ -98,7 +98,7 @@ def _confirmed(
     if reason := lead.intended_wait:
         summary = f"Writes stopped for {lead.size(worst):.1f} s, and by design only a repair ends that"
         sighting = replace(sighting, summary=summary, cause=sentence(reason[0].upper() + reason[1:]))
-    elif lead.kind is FindingKind.SLOW_RECOVERY and not lead._is_risk and _was_cut_short(lead.case, worst):
+    elif lead.kind is FindingKind.SLOW_RECOVERY and not lead.is_risk and _was_cut_short(lead.case, worst):
         sighting = replace(sighting, cause=f"{sentence(_CUT_SHORT)} {sighting.cause}".rstrip())
     if all(run.on_reused_lab for run in trial.showing(lead.kind)):
         sighting = replace(sighting, cause=f"{sighting.cause} {_ONLY_ON_REUSED_LAB}".lstrip())
@@ -117,8 +117,8 @@ def _confirmed(
         outage_s=worst.outage_s,
         outage_ended=worst.outage_ended,
         accepted=lead.is_accepted,
-        remaining_risk=lead._is_risk,
-        accepted_by_name=lead._is_accepted_by_name,
+        remaining_risk=lead.is_risk,
+        accepted_by_name=lead.is_accepted_by_name,
         by_design=lead.by_design,
         cause=sighting.cause,
         timeline=sighting.timeline,
@@ -153,17 +153,17 @@ def _remedy(finding: Confirmed, *, is_harmless: bool) -> TriedRemedy | None:
 
 
 def _no_remedy(finding: Confirmed, advice: ReportAdvice) -> str:
-    if finding.case.experiment._program:
+    if finding.case.experiment.program:
         return finding.worst.found[finding.kind].advice
-    if finding._is_risk:
+    if finding.is_risk:
         reason = sentence(finding.case.experiment.failure.unavoidable)
         return f"{reason} {advice.without_remedy(finding)}".rstrip()
-    if finding._is_accepted_by_name:
+    if finding.is_accepted_by_name:
         what = "downtime" if finding.case.is_downtime_accepted else "failure"
         return f"No fix was sought, because you accept this {what}."
     if finding.case.suspicion is not None:
         return advice.without_remedy(finding) or "Fixes are tested only for the failures of the list."
-    fix = finding.case._fix
+    fix = finding.case.fix
     remedies = [fix.change] if fix and finding.kind in fix.parts else finding.candidates()
     tried = []
     for remedy in remedies:
@@ -231,21 +231,21 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
         fails_with=tuple(finding.kind for finding in failing([case])),
         outage_ended=all(run.outage_ended for run in timed),
         recovery_s=max((run.recovery_s for run in timed if run.recovery_s is not None), default=None),
-        accepted=case._is_accepted_by_name,
+        accepted=case.is_accepted_by_name,
         downtime_accepted=case.is_downtime_accepted,
-        accepted_kinds=tuple(finding.kind for finding in case.findings() if finding._is_accepted_by_name),
+        accepted_kinds=tuple(finding.kind for finding in case.findings() if finding.is_accepted_by_name),
     )
     if case.suspicion is not None:
         where = "with the recommended change" if trial.settings else "on your configuration"
         note = f"the simulation proposed it, so it does not decide the verdict; it ran {where}"
         return replace(row, meets_rpo=row.meets_rpo or None, note=note)
-    if any(finding._is_risk for finding in case.findings()):
+    if any(finding.is_risk for finding in case.findings()):
         reason = experiment.failure.unavoidable
         return replace(row, remaining_risk=reason, note=f"a remaining risk: {reason}")
     rto_s = case.objectives.rto_s
     if not trial.is_complete and not trial.judging(FindingKind.SLOW_RECOVERY):
         return replace(row, note=f"downtime was not checked: {runs[-1].gap}")
-    if experiment._program and not trial.is_complete and not row.fails_with:
+    if experiment.program and not trial.is_complete and not row.fails_with:
         return replace(row, note=f"no verdict: {runs[-1].gap}")
     if all(_was_cut_short(case, run) for run in timed):
         return replace(row, note=_CUT_SHORT)
@@ -301,7 +301,7 @@ def rpo_caveat(cases: Sequence[FailureCase]) -> Iterator[str]:
     losses = [
         finding for case in cases for finding in case.findings() if finding.kind is FindingKind.LOST_WRITES
     ]
-    accepted = [loss for loss in losses if loss._is_allowed and loss.case.suspicion is None]
+    accepted = [loss for loss in losses if loss.is_allowed and loss.case.suspicion is None]
     rates = [load.rate_per_s for finding in accepted for load in finding.case.experiment.drill.workloads()]
     if rate := max(filter(None, rates), default=None):
         yield (
@@ -324,14 +324,14 @@ def _recommended(cases: Sequence[FailureCase], advice: ReportAdvice) -> TriedRem
     problems = [*_lost_recovery(before, last), *last.refused, *_remaining(failing(after), advice)]
     if cannot_start(after):
         problems.append(f"The changed cluster does not start: {runs[-1].gap}")
-    done = sum(case.first.is_complete or case._is_settled or bool(failing([case])) for case in after)
+    done = sum(case.first.is_complete or case.is_settled or bool(failing([case])) for case in after)
     if done < len(after) or not (problems or last.is_complete):
         problems.append(f"Only {done} of the {len(after or before)} failures have a verdict with this change")
     problems = problems or [attempt.result for attempt in attempts if attempt.proof is not Proof.VERIFIED][:1]
     return TriedRemedy(
         settings=_public(settings),
         cost=last.remedy.cost,
-        verified=not problems and not before[0]._selection.is_shortened,
+        verified=not problems and not before[0].selection.is_shortened,
         result=". ".join(dict.fromkeys(problem.removesuffix(".") for problem in problems)) or _success(after),
         acked_lost=max((run.acked_lost for run in runs if run.acked_lost is not None), default=None),
         outage_s=max((run.outage_s for run in runs if run.outage_s is not None), default=None),
@@ -340,12 +340,12 @@ def _recommended(cases: Sequence[FailureCase], advice: ReportAdvice) -> TriedRem
 
 
 def _success(after: Sequence[FailureCase]) -> str:
-    if after[0]._selection.is_shortened:
+    if after[0].selection.is_shortened:
         return "With this change, the selected failures pass. The others were not run with it"
     excused = sum(
-        any(finding._is_risk or finding._is_accepted_by_name for finding in case.findings()) for case in after
+        any(finding.is_risk or finding.is_accepted_by_name for finding in case.findings()) for case in after
     )
-    not_run = after[0]._selection.not_allowed
+    not_run = after[0].selection.not_allowed
     caveat = f". It was not tested with {joined(not_run)}" if not_run else ""
     if excused:
         met = f"{len(after) - excused} of the {len(after)} failures met your objectives"
@@ -355,7 +355,7 @@ def _success(after: Sequence[FailureCase]) -> str:
 
 def _does_no_harm(cases: Sequence[FailureCase]) -> bool:
     """Return whether every standard failure has run with the proposed change, and no new finding has appeared."""
-    if not (rounds := rounds_of(cases)) or not rounds[-1].is_complete or cases[0]._selection.is_shortened:
+    if not (rounds := rounds_of(cases)) or not rounds[-1].is_complete or cases[0].selection.is_shortened:
         return False
     before = {case.experiment.drill.name: case for case in listed(cases)}
     for finding in failing(list(rounds[-1].cases.values())):
@@ -363,7 +363,7 @@ def _does_no_harm(cases: Sequence[FailureCase]) -> bool:
         was_accepted = case is not None and any(
             earlier.kind is finding.kind and earlier.is_accepted for earlier in case.findings()
         )
-        if case is None or was_accepted or not case._had(finding.kind, finding.worst):
+        if case is None or was_accepted or not case.had_originally(finding.kind, finding.worst):
             return False
     return not any(_lost_recovery(listed(cases), rounds[-1]))
 
@@ -386,7 +386,7 @@ def _public(settings: Settings) -> dict[str, object]:
 def _lost_recovery(before: Sequence[FailureCase], last: FixRound) -> Iterator[str]:
     for case in before:
         after = last.cases.get(case.experiment.drill.name)
-        if after and (reason := case._lost_recovery(after.experiment)):
+        if after and (reason := case.lost_recovery(after.experiment)):
             yield reason
 
 

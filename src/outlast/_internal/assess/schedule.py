@@ -79,11 +79,11 @@ def next_trial(
     """Return the trial to run next, or None if no pending trial fits into ``left_s``."""
     trials = (wish.trial for wish in wishes(cases) if not wish.trial.is_running)
     trial = next(
-        (trial for trial in trials if (trial._took_s or estimates.of(trial.experiment)) <= left_s), None
+        (trial for trial in trials if (trial.took_s or estimates.of(trial.experiment)) <= left_s), None
     )
     # Reordering serves to reuse labs. That gains nothing when the user's client program is assessed, because each
     # of those runs gets a new lab.
-    if trial is None or places == 1 or trial.experiment._program:
+    if trial is None or places == 1 or trial.experiment.program:
         return trial
     return _for_throughput(trial, cases, estimates, left_s)
 
@@ -116,7 +116,7 @@ def _quickest_order(experiment: Experiment) -> tuple[_SharingStage, float]:
 
 def _stage(experiment: Experiment) -> _SharingStage:
     drill = experiment.drill
-    if experiment._is_cpu_bound:
+    if experiment.is_cpu_bound:
         return _SharingStage.NEEDS_CORE
     if needs_first_primary(drill, experiment.spec):
         return _SharingStage.NEEDS_FIRST_PRIMARY
@@ -128,7 +128,7 @@ def _stage(experiment: Experiment) -> _SharingStage:
 def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:
     """Yield the runs that are wanted now, the most valuable first. A trial may be running already, or appear twice."""
     before = listed(cases)
-    place = before[0].experiment._place if before else None
+    place = before[0].experiment.place if before else None
     rounds = rounds_of(cases) if place is None or place.tries_fixes else []
     yield from (required := list(_unjudged(before)))
     if any(not wish.trial.is_running for wish in required):
@@ -138,7 +138,7 @@ def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:
         # Start no optional runs yet. A required run may still produce a finding, and optional runs would delay the
         # test of its fix.
         return
-    if place is not None or any(case.experiment._program for case in before):
+    if place is not None or any(case.experiment.program for case in before):
         # Skip the optional runs if the cluster is not in Outlast's own labs, or a client program is assessed.
         return
     groups = grouped(cases)
@@ -152,7 +152,7 @@ def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:
 def _unjudged(cases: Sequence[FailureCase]) -> Iterator[Wish]:
     if not cannot_start(cases):
         yield from _untried(cases)
-        yield from _retries(case for case in cases if not failing([case]) and not case._is_settled)
+        yield from _retries(case for case in cases if not failing([case]) and not case.is_settled)
 
 
 def _verification(before: Sequence[FailureCase], last: FixRound) -> Iterator[Wish]:

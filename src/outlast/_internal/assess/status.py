@@ -50,7 +50,7 @@ def statuses(
         label = f"With the fix: {trial.experiment.title}" if trial.settings else trial.experiment.title
         if trial.is_running:
             phase = labs.phase(trial.file) if isinstance(labs, LocalLabs) else None
-            left_s = estimates.of(trial.experiment) - seconds_between(trial._started_ns, now_ns())
+            left_s = estimates.of(trial.experiment) - seconds_between(trial.started_ns, now_ns())
             yield TrialStatus(label, "running", phase or "running", max(0.0, left_s))
         elif kinds := dict.fromkeys(kind for outcome in trial.outcomes for kind in outcome.found):
             yield TrialStatus(

@@ -56,7 +56,7 @@ class OwnRule:
     is_alert: bool
     expr: str
     for_s: float
-    _label: str = "own"
+    label: str = "own"
     """The value of ``OWN_LABEL`` in the rule's alerts. It differs between rules that have the same name."""
 
     @property

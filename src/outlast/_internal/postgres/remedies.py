@@ -74,7 +74,7 @@ class RemedyCatalog:
             FindingKind.NEEDLESS_FAILOVER: self.for_needless_failover,
         }[self.symptom.kind]
         is_about_data = self.symptom.kind in (FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS)
-        if self.symptom._is_untestable and not is_about_data:
+        if self.symptom.is_untestable and not is_about_data:
             # No run can test the remedies, so drop the guesses and keep only those that address an identified cause.
             return tuple(self._legal(filter(self._treats_cause, candidates())))
         return tuple(self._legal(candidates()))
@@ -279,10 +279,10 @@ class RemedyCatalog:
 
     def _waited_for_timeouts(self) -> bool:
         """Return whether the manager's timeouts can explain an outage. If not, shortening them only adds risk."""
-        if self._lasted_until_healed() or self.symptom._outlasted_failover:
+        if self._lasted_until_healed() or self.symptom.outlasted_failover:
             return False
         if not any(self.faults()):
-            return bool(system(self.spec.system)._loop_query(self.spec))
+            return bool(system(self.spec.system).manager_loop_query(self.spec))
         is_proxy_lost = self.hits("host_power_off", WATCHDOG_LEADER)
         return is_proxy_lost or FailureCatalog(self.spec, self.mode).failover_s > 0.7 * (
             self.symptom.rto_s or 0

@@ -70,7 +70,7 @@ class PostgresSystem(System[ClusterT]):
     failure_catalog: type[FailureCatalog] = on_demand(".failures.standard:FailureCatalog")
     remedy_catalog: type[RemedyCatalog] = on_demand(".remedies:RemedyCatalog")
     replication_mode = on_demand(".replication_mode:stated_mode")
-    _deployed_cluster: type[DeployedCluster] = on_demand(".deployed.cluster:DeployedCluster")
+    deployed_cluster: type[DeployedCluster] = on_demand(".deployed.cluster:DeployedCluster")
     """The class that translates the user's own deployment files into cluster specs.
 
     It is needed when a lab runs those files unmodified, because ``failure_catalog`` and ``remedy_catalog`` take a
@@ -106,7 +106,7 @@ class PostgresSystem(System[ClusterT]):
         """Return ``cluster_type(lab, spec, credentials)`` for a lab that is already deployed."""
         return self.cluster_type(lab, spec, credentials.load(lab.folder))  # type: ignore[call-arg]
 
-    def _needs_own_build(self, spec: ClusterSpec) -> bool:
+    def needs_own_build(self, spec: ClusterSpec) -> bool:
         return self.needs_extension
 
     def server_build(self, spec: ClusterSpec) -> str:
@@ -128,7 +128,7 @@ class PostgresSystem(System[ClusterT]):
         await backup.prepare_archive(cluster)
         await load_dataset(cluster, progress)
 
-    async def _load_data(self, cluster: ClusterT, progress: Progress) -> None:
+    async def load_user_data(self, cluster: ClusterT, progress: Progress) -> None:
         await load_data(cluster, progress)
 
     def _refused_standby_names(self, spec: ClusterSpec) -> str | None:

@@ -70,7 +70,7 @@ async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIt
     No other command on this machine can reserve the cluster until the with block ends.
     """
     cluster = _attached_cluster(name)
-    place_type: type[InPlace] = resolve_name(cluster._in_place_type)
+    place_type: type[InPlace] = resolve_name(cluster.in_place_type)
     stored = earlier.earlier_assessments(cluster.attached)
     resumed = earlier.to_resume(stored, request) if resume else None
     async with reserved(cluster, for_sessions=True):

@@ -141,7 +141,7 @@ class AttachedPlace:
 
     def review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
         """Return the review of a cluster's configuration, or None if there is nothing to review."""
-        return system(spec.system)._review(spec)
+        return system(spec.system).review_files(spec)
 
     async def start(self) -> None:
         """Do any setup that the first drill needs. A dry run does not call this. Raises OutlastError."""
@@ -184,7 +184,7 @@ class AttachedPlace:
         # This spec was built from the user's configuration files. Copy the settings and program versions from those
         # files to the cluster, because the explanation of a failed run needs them.
         if run.spec.system == SYSTEM:
-            cluster._run_notes = {RULE_SETTINGS: dict(facts_of(run.spec)["settings"]), **cluster._run_notes}
+            cluster.run_notes = {RULE_SETTINGS: dict(facts_of(run.spec)["settings"]), **cluster.run_notes}
             cluster.host_versions = stated_versions(stack_of(run.spec))
         replay = "" if run.settings else self.replay(drill.name, run.seed)
         overdue_ns = deadline_ns(drill.duration_s + self.overhead_s)

@@ -196,7 +196,7 @@ async def _translated(attached: AttachedSpec, reason: str) -> RunningDeployment:
     may_overwrite = False
     # On Kubernetes, the leader key is normally kept in the API server, and not in etcd.
     if attached.attachment and not attached.platform:
-        may_overwrite = await attached.attachment._may_overwrite_leader_key(attached.access)
+        may_overwrite = await attached.attachment.may_overwrite_leader_key(attached.access)
     return RunningDeployment(
         replace(subject, spec=spec, warnings=(warning,)),
         {},

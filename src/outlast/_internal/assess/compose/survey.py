@@ -133,10 +133,10 @@ class SurveyedContainer:
 
         If so, it is expected to join the cluster too.
         """
-        return any(self._recipe == member._recipe for member in members)
+        return any(self.recipe == member.recipe for member in members)
 
     @property
-    def _recipe(self) -> tuple[object, ...]:
+    def recipe(self) -> tuple[object, ...]:
         return self.layers, self.details["Path"], self.details["Args"]
 
 

@@ -43,7 +43,7 @@ class KubernetesPlace(AttachedPlace, ABC):
     def cluster(self) -> KubernetesCluster:
         cluster = super().cluster()
         assert isinstance(cluster, KubernetesCluster)
-        cluster._rerouting_s = _REROUTING_S
+        cluster.rerouting_s = _REROUTING_S
         return cluster
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:

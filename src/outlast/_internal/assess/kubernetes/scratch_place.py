@@ -171,7 +171,7 @@ class _ManifestCopyPlace(KubernetesPlace):
 
     def cluster(self) -> KubernetesCluster:
         cluster = super().cluster()
-        cluster._needs_candidate = len(cluster.spec.nodes) > 1
+        cluster.needs_candidate = len(cluster.spec.nodes) > 1
         return cluster
 
     def remaining(self, plan: AssessmentPlan) -> AssessmentPlan:

@@ -25,7 +25,7 @@ class FindingEntry:
             recommends.
         is_recommendation: Whether the recommended change is exactly this finding's fix. The diff is then
             shown under the recommended change.
-        _advice: The advice for the user's program, without the parts that an earlier finding shows.
+        advice: The advice for the user's program, without the parts that an earlier finding shows.
     """
 
     number: int
@@ -37,7 +37,7 @@ class FindingEntry:
     same_fix_as: int | None
     is_recommended: bool
     is_recommendation: bool
-    _advice: str = ""
+    advice: str = ""
 
     @property
     def proof(self) -> str:
@@ -108,7 +108,7 @@ def finding_entries(assessment: Assessment) -> list[FindingEntry]:
                 is_recommended=bool(fix or (finding.remedy and finding.remedy.corrects_review))
                 and fix.items() <= recommended.items(),
                 is_recommendation=bool(fix) and fix == recommended,
-                _advice=advice[number - 1],
+                advice=advice[number - 1],
             )
         )
     return entries

@@ -76,7 +76,7 @@ def one_screen(console: Console, assessment: Assessment) -> Lines:
     """Return the most detailed summary that fits in ``HEIGHT_MAX`` lines, or the shortest summary if none fits."""
     for room in _ROOMS:
         out = SummaryScreen(console, assessment, room).drawn()
-        if out._height <= HEIGHT_MAX:
+        if out.height <= HEIGHT_MAX:
             break
     return out
 

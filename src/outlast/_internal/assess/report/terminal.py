@@ -189,7 +189,7 @@ def _finding(out: Lines, entry: FindingEntry, verbose: bool, *, is_programs: boo
     if verbose:
         _timeline(out, entry)
     if is_programs:
-        out._advice("Advice", entry._advice)
+        out.add_advice("Advice", entry.advice)
         out.command("Output", finding.store and f"{finding.store}/{OUTPUT_FILE}")
     elif finding.remedy is None:
         out.field(

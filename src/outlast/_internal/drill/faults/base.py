@@ -155,11 +155,11 @@ class Fault(MayBeUnavailable[Cluster], ABC):
     heal_powers_on: bool = True
     keeps_power_off: bool = False
     needs_servers: bool = False
-    _destroys: tuple[FeatureKind, ...] = ()
+    destroyed_features: tuple[FeatureKind, ...] = ()
     """The features, such as logical slots, that this fault breaks on purpose. They need not work after the run."""
-    _targets_hosts: bool = True
+    targets_hosts: bool = True
     """Whether the fault's targets are hosts. False if they are something else, such as a Kubernetes operator."""
-    _heal_wait_s: float = 0.0
+    heal_wait_s: float = 0.0
     """Extra time that healing may take, in seconds, because it has to wait for a machine to reboot."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
@@ -225,7 +225,7 @@ class Fault(MayBeUnavailable[Cluster], ABC):
         effect = await self.effective(cluster, injection)
         return End(Ending.LEAKED, effect.words) if effect.bit is False else None
 
-    def _end_found_by_healing(self, injection: Injection) -> End | None:
+    def end_found_by_healing(self, injection: Injection) -> End | None:
         """Return how the fault ended if ``heal`` found that it was already over, or else None.
 
         Override this for a fault whose early end can be detected only while healing it.

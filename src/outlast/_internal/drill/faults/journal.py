@@ -106,7 +106,7 @@ async def inject(
     """
     kind = adapted(kind, cluster)
     if isinstance(cluster, HasSealedHosts):
-        await cluster._before_fault(targets)
+        await cluster.note_running_services(targets)
     entry = note(cluster.lab, await kind.prepare(cluster, targets, params, rng))
     begins(entry)
     try:

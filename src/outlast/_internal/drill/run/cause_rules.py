@@ -80,7 +80,7 @@ def diagnostician_for(document: RunDocument) -> Diagnostician:
 
 
 def _layout(document: RunDocument) -> dict[str, str]:
-    return SYSTEMS[document.system]._layout(document.cluster) if document.system in SYSTEMS else {}
+    return SYSTEMS[document.system].describe_hosts(document.cluster) if document.system in SYSTEMS else {}
 
 
 def _settings(document: RunDocument) -> tuple[dict[str, str], bool]:

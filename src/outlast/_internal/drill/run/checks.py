@@ -195,7 +195,7 @@ def _of_workload(terms: Terms, workload: WorkloadTraits) -> Iterator[CheckDefini
         yield DECLARED["acknowledged"]
     listed = [DECLARED[name] for name in workload.checkers]
     given = drill.workload[workload.name].params
-    listed = [check for check in listed if not check._only_with or any(map(given.get, check._only_with))]
+    listed = [check for check in listed if not check.only_with or any(map(given.get, check.only_with))]
     if terms.deletes_rows:
         listed = [DECLARED[check.after_mistake or check.name] for check in listed]
     yield from (check for check in listed if not check.limit or terms.limit(check.key) is not False)

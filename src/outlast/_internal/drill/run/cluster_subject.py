@@ -28,6 +28,7 @@ from outlast._internal.drill.run.stored_configuration import known_secrets
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.lab.clusters.observation import Observer
 from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.hooks import LeavesNodesDown
 from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.remote import CollectsLogs, require_sound_route
 from outlast._internal.lab.interfaces.safety import ConfinesLoad, GuardsFaults, within_limits
@@ -88,7 +89,7 @@ class ClusterSubject(Subject):
             try:
                 result = await run_loop(self, driver, self.request.say)
             finally:
-                for program in self.load._programs.values():
+                for program in self.load.programs.values():
                     program.close()
             outages = (found.get("value") for found in result.document.findings if found["name"] == "outage")
             self._feed.outage_s = next((value for value in outages if isinstance(value, float)), None)
@@ -169,9 +170,9 @@ class ClusterSubject(Subject):
         The run does not wait for those nodes to rejoin. The faults are returned unchanged if the drill has operator
         actions of its own, or sets a ``rejoin_s`` limit.
         """
-        drill, awaits_operator = self.prepared.drill, getattr(self.cluster, "_awaits_operator", None)
+        drill, cluster = self.prepared.drill, self.cluster
         if (
-            awaits_operator is None
+            not isinstance(cluster, LeavesNodesDown)
             or "rejoin_s" in drill.checks
             or any(entry.action for entry in drill.timeline)
         ):
@@ -180,7 +181,7 @@ class ClusterSubject(Subject):
         down = {
             node.name
             for node in self.cluster.spec.nodes
-            if node.name in hit and await awaits_operator(node.name)
+            if node.name in hit and await cluster.awaits_operator(node.name)
         }
         return tuple(replace(fault, left_down=tuple(sorted(down & set(fault.targets)))) for fault in faults)
 
@@ -197,8 +198,8 @@ class ClusterSubject(Subject):
             routed=tuple(self.load.routed),
             lateness=replace(lateness, lags=tuple(sorted(lateness.lags + record.stalls))),
             probes=self.load.probes,
-            _programs=tuple(self.load._programs.values()),
-            _features=self._features,
+            programs=tuple(self.load.programs.values()),
+            features=self._features,
         )
         self._feed.phase = "judging"
         async with keeping_probes():

@@ -40,6 +40,7 @@ from outlast._internal.lab.clusters.health import wait_until_whole
 from outlast._internal.lab.clusters.stopped_members import start_stopped
 from outlast._internal.lab.clusters.versions import postgres_version, versions
 from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.hooks import HasRunNotes
 from outlast._internal.lab.interfaces.remote import require_sound_route
 from outlast._internal.lab.routes.registry import outage_model
 from outlast._internal.results.checkers.availability.rejoin import last_healing_ns, whole_again_s
@@ -147,8 +148,8 @@ class RunRecord:
     resources: tuple[ResourceSample, ...] = ()
     waits: tuple[Said, ...] = ()
     probes: tuple[int, ...] = ()
-    _programs: tuple[ProgramRun, ...] = ()
-    _features: FeatureRecord | None = None
+    programs: tuple[ProgramRun, ...] = ()
+    features: FeatureRecord | None = None
     own_failure: str = ""
     stalls: tuple[tuple[int, float], ...] = ()
 
@@ -239,9 +240,9 @@ async def _history(
         connections=await asyncio.to_thread(read_attempts, folder),
         resources=record.resources,
         operator_actions=operator_actions(cluster, record.start_ns),
-        features=record._features,
+        features=record.features,
     )
-    for program in record._programs:
+    for program in record.programs:
         history = await program.completed(history)
     return history
 
@@ -250,7 +251,7 @@ async def _stored_logs(cluster: Cluster, folder: Path, record: RunRecord) -> dic
     """Store the cluster's logs, and return the run's notes about them."""
     notes = await collect_logs(cluster, folder, record.start_ns, record.faults)
     await asyncio.to_thread(store_logs, cluster, folder)
-    return {**notes, **getattr(cluster, "_run_notes", {})}
+    return {**notes, **cluster.run_notes} if isinstance(cluster, HasRunNotes) else notes
 
 
 def _upgraded_from(prepared: PreparedDrill, cluster: Cluster) -> dict[str, str]:

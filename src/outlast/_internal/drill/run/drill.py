@@ -141,8 +141,8 @@ class _DrillDriver(RunDriver):
             await kind.set_up(subject.cluster, step.on, step.params)
         self._say("starting the workload")
         if isinstance(self._nemesis, Nemesis):
-            subject.load._first_fault_s = min((step.at_s for step in subject.prepared.plan), default=None)
-            self._nemesis._hold = self._clients_recovered
+            subject.load.first_fault_s = min((step.at_s for step in subject.prepared.plan), default=None)
+            self._nemesis.hold = self._clients_recovered
         start_ns = await subject.load.start(drill.workloads(), drill.level, subject.prepared.route)
         self._end_ns = start_ns + int(drill.duration_s * NS_PER_S)
         self._nemesis.begin(start_ns)
@@ -185,7 +185,7 @@ class _DrillDriver(RunDriver):
     async def stop_load(self) -> None:
         try:
             if self._is_complete:
-                await self._subject.load._drain()
+                await self._subject.load.drain()
         finally:
             await self._subject.load.stop()
 

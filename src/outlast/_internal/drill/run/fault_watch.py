@@ -54,7 +54,7 @@ async def ends(fault: Fault, cluster: Cluster, injection: Injection) -> AsyncGen
 
 
 async def _probe(fault: Fault, cluster: Cluster, injection: Injection) -> End | None:
-    if fault._targets_hosts and injection.targets[0] not in cluster.lab.hosts:
+    if fault.targets_hosts and injection.targets[0] not in cluster.lab.hosts:
         return End(Ending.INTERRUPTED, f"{injection.targets[0]} was removed")
     try:
         async with asyncio.timeout(scaled(PROBE_TIMEOUT_S)):

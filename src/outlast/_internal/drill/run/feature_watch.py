@@ -65,7 +65,7 @@ class FeatureWatch:
 
         async def unobserved() -> str:
             try:
-                self._before = FeatureRecord(before=tuple(await cluster._features()))
+                self._before = FeatureRecord(before=tuple(await cluster.feature_states()))
             except ClusterError as error:
                 self._before = FeatureRecord(trouble=error.message)
             return self._before.trouble
@@ -85,11 +85,11 @@ class FeatureWatch:
             return
         wanted = [state for state in self._working() if state.name not in self._lapses]
         broken: list[FeatureState] = []
-        async for _since_ns in self._attempts(cluster, cluster._features_wait_s, faults):
+        async for _since_ns in self._attempts(cluster, cluster.features_wait_s, faults):
             # Include the targets of earlier faults, which may not have recovered yet.
             affected = {name for other in faults for name in other.targets}
             try:
-                states = await cluster._features_despite(wanted, affected)
+                states = await cluster.features_despite(wanted, affected)
             except ClusterError as error:
                 self._trouble = error.message
                 return
@@ -142,14 +142,14 @@ class FeatureWatch:
         gone = {name for fault in faults if fault.permanent for name in fault.targets}
         gone |= self._members - _member_names(cluster)
         known = [FAULTS[fault.fault] for fault in faults if fault.fault in FAULTS]
-        destroyed = {kind for fault in known for kind in fault._destroys}
+        destroyed = {kind for fault in known for kind in fault.destroyed_features}
         record = replace(self._before, gone=tuple(sorted(gone)), destroyed=tuple(sorted(destroyed)))
         await self._compare_with_first_primary(cluster, record.before)
         if not wanted:
             return record
-        async for since_ns in self._attempts(cluster, cluster._features_wait_s, faults):
+        async for since_ns in self._attempts(cluster, cluster.features_wait_s, faults):
             try:
-                states = await cluster._features_again(wanted, since_ns)
+                states = await cluster.recheck_features(wanted, since_ns)
             except ClusterError as error:
                 record = replace(record, trouble=error.message)
             else:
@@ -175,7 +175,7 @@ class FeatureWatch:
             with contextlib.suppress(ClusterError):
                 if isinstance(cluster, HasPrimary) and await cluster.primary() == first.node:
                     continue
-                if any(state.name == first.name and state.level for state in await cluster._features()):
+                if any(state.name == first.name and state.level for state in await cluster.feature_states()):
                     self._note_lapses([first], f"while {first.node} was the primary")
 
     async def _attempts(

@@ -474,7 +474,7 @@ class Injections:
                 opened, ending_evidence=f"{record.ending_evidence}; still unfinished when the workload ended"
             )
         try:
-            async with asyncio.timeout(scaled(HEAL_TIMEOUT_S) + opened.fault._heal_wait_s):
+            async with asyncio.timeout(scaled(HEAL_TIMEOUT_S) + opened.fault.heal_wait_s):
                 await journal.heal(opened.fault, self._cluster, opened.injection)
         except (OutlastError, OSError, TimeoutError) as error:
             if may_wait and journal.is_server_away(error):
@@ -483,7 +483,7 @@ class Injections:
             self._update(opened, evidence=f"{self.records[opened.place].evidence}; NOT HEALED: {error}")
             self._say(f"{opened.injection.fault} could not be healed: {error}")
             return
-        if not record.ending and (end := opened.fault._end_found_by_healing(opened.injection)):
+        if not record.ending and (end := opened.fault.end_found_by_healing(opened.injection)):
             self._update(opened, ending=end.ending, ending_evidence=end.evidence, ended_ns=end.at_ns)
         healed = now_ns()
         record = self._update(opened, healed_ns=healed)

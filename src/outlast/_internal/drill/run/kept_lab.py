@@ -80,7 +80,7 @@ class KeptLab:
         is_reused: Whether the cluster that ``take`` last returned had been used before.
     """
 
-    _is_private = False
+    is_private = False
     """Whether only Outlast's own workloads will use the lab."""
 
     def __init__(self) -> None:

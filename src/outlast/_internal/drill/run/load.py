@@ -51,7 +51,7 @@ class _ProbesConnections(Protocol):
     The probe is an extra client that keeps testing whether a new connection can commit.
     """
 
-    async def _with_connection_probe(
+    async def with_connection_probe(
         self, context: LoadContext, spec: WorkloadSpec, writers: Sequence[WorkerConfig]
     ) -> WorkerConfig:
         """Prepare the probe, and return the first of ``writers`` with the probe enabled in its configuration."""
@@ -86,8 +86,8 @@ class Load:
         self._host: Host | None = None
         self._companions: list[Companion] = []
         self._connections: ConnectionWatch | None = None
-        self._programs: dict[str, ProgramRun] = {}
-        self._first_fault_s: float | None = math.inf
+        self.programs: dict[str, ProgramRun] = {}
+        self.first_fault_s: float | None = math.inf
         self.routed: list[WorkerConfig] = []
         """The configuration of each workload's first worker, which the final read needs."""
 
@@ -124,8 +124,8 @@ class Load:
         for spec in sorted(workloads, key=lambda spec: not WORKLOADS[spec.name].is_kit):
             await self._start_workload(context, spec, level, workloads)
         await self._first_acks(host)
-        for program in self._programs.values():
-            await program.wait_until_working(self._first_fault_s)
+        for program in self.programs.values():
+            await program.wait_until_working(self.first_fault_s)
         await self._probes_connected()
         return now_ns()
 
@@ -149,22 +149,22 @@ class Load:
         following = {worker.config.name for worker in self._following() if not worker.workload.is_kit}
         counts = live_counts(self._ops_folder) if following else ()
         acks = {worker.worker: worker.last_ack_ns for worker in counts if worker.worker in following}
-        acks |= {name: program.last_ack_ns() for name, program in self._programs.items()}
+        acks |= {name: program.last_ack_ns() for name, program in self.programs.items()}
         if self._connections and (since_ns := self._connections.refreshed().failing_since_ns):
             acks["new connections"] = since_ns
         return acks
 
-    def _slack_ns(self, wanted_ns: int) -> int:
+    def slack_ns(self, wanted_ns: int) -> int:
         """Return the extra wait, in ns, for users' programs to do work after ``wanted_ns``.
 
         The wait is added to the downtime limit. It allows for pauses that a program makes anyway, such as between
         scheduled jobs.
         """
-        return max((program.slack_ns(wanted_ns) for program in self._programs.values()), default=0)
+        return max((program.slack_ns(wanted_ns) for program in self.programs.values()), default=0)
 
-    async def _drain(self) -> None:
+    async def drain(self) -> None:
         """Let a user's program finish the work that it has accepted."""
-        for program in self._programs.values():
+        for program in self.programs.values():
             await program.drain()
 
     @property
@@ -179,7 +179,7 @@ class Load:
         return [
             worker
             for worker in self._workers
-            if not _is_probe(worker.config) and worker.config.name not in self._programs
+            if not _is_probe(worker.config) and worker.config.name not in self.programs
         ]
 
     async def usage(self) -> Mapping[str, Usage]:
@@ -240,7 +240,7 @@ class Load:
             self._companions.append(companion)
             await companion.start()
         if isinstance(workload, RunsProgram):
-            program = self._programs[spec.name] = workload._program_run(context, configs[0], specs)
+            program = self.programs[spec.name] = workload.program_run(context, configs[0], specs)
             self._companions.append(Companion(program.start, program.stop))
             await program.start()
         if workload.is_kit:
@@ -252,7 +252,7 @@ class Load:
             if has_writes(workload) and not config.reads_only and not _is_probe(config)
         ]
         if writers and self._connections is None and isinstance(workload, _ProbesConnections):
-            configs[configs.index(writers[0])] = await workload._with_connection_probe(context, spec, writers)
+            configs[configs.index(writers[0])] = await workload.with_connection_probe(context, spec, writers)
             self._connections = ConnectionWatch(context.folder)
         host, forks = context.host, False
         is_plain = workload.worker_module == Workload.worker_module and not any(
@@ -261,8 +261,8 @@ class Load:
         # Preloading helps only if several workers use the modules. An assessment (which sets SAVES_CPU) counts too,
         # because its next drill may reuse this lab and start more workers.
         has_successors = len(configs) > 1 or SAVES_CPU.get()
-        if has_successors and is_plain and workload._worker_imports and isinstance(host, NetnsHost):
-            await host._preload([workload.worker_module, *workload._worker_imports])
+        if has_successors and is_plain and workload.worker_imports and isinstance(host, NetnsHost):
+            await host.preload([workload.worker_module, *workload.worker_imports])
             forks = True
         for config in configs:
             await self._spawn(host, workload, config.name, [config], forks=forks)
@@ -296,11 +296,11 @@ class Load:
         # Do not set WORKER_ENV for a worker that starts a user's program, because the program would inherit
         # it.
         env: Mapping[str, str] | None = None if configs[0].argv else WORKER_ENV
-        if name in self._programs:
-            env = self._programs[name].env
+        if name in self.programs:
+            env = self.programs[name].env
         log = f"log/{name}.log"
         spawned = await host.spawn(Program(f"load:{name}", argv, log, env, module=forks))
-        ends_with_program = bool(configs[0].argv) and name not in self._programs
+        ends_with_program = bool(configs[0].argv) and name not in self.programs
         process = WorkerProcess(f"load worker {name}", host, spawned, log, may_finish=ends_with_program)
         self._workers += [_Worker(workload, config, process) for config in configs]
 

@@ -25,6 +25,7 @@ from outlast._internal.drill.run.injections import Injections, OpenInjection
 from outlast._internal.drill.run.plan import PlannedInjection, step_rng
 from outlast._internal.drill.run.unaided import is_repeat_of
 from outlast._internal.lab.interfaces.base import Cluster, HasPrimary
+from outlast._internal.lab.interfaces.hooks import ExpectsResets, ReroutesSlowly, WatchesQueries
 from outlast._internal.lab.interfaces.registry import is_external, system
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.results.history.history import FaultRecord
@@ -81,7 +82,7 @@ class Nemesis(Injections):
         self._overdue: set[int] = set()  # indexes of steps that are due but not yet injected
         self._extensions: list[asyncio.Task[object]] = []  # waits that may continue past the planned end
         self._delays: dict[int, asyncio.Task[int]] = {}
-        self._hold: Callable[[FaultRecord], Awaitable[bool]] | None = None
+        self.hold: Callable[[FaultRecord], Awaitable[bool]] | None = None
         """A callback that waits for the clients to recover from a fault, and returns whether they did.
 
         It is awaited before healing the fault of a step that has ``is_held`` set.
@@ -218,9 +219,9 @@ class Nemesis(Injections):
     async def _hold_fault(self, opened: OpenInjection) -> int:
         """Keep a fault active until the clients recover or the downtime limit passes. Return the wait in ns."""
         record, began_ns = self.records[opened.place], now_ns()
-        if self._hold is None or record.effective is False:
+        if self.hold is None or record.effective is False:
             return 0
-        if not await self._hold(record):
+        if not await self.hold(record):
             self._say(f"the clients did not recover from {record.fault} within the downtime limit")
         return now_ns() - began_ns
 
@@ -276,23 +277,15 @@ class Nemesis(Injections):
             return
         if primary := await new_primary(self._cluster, old, deadline, self._observed):
             self._say(f"{primary} has taken over")
-            await asyncio.sleep(getattr(self._cluster, "_rerouting_s", 0))
-
-
-class _WatchesQueries(Protocol):
-    async def _next_change(self, node: str, query: str, timeout_s: float) -> bool: ...
-
-
-@runtime_checkable
-class _ExpectsResets(Protocol):
-    async def _expect_reset(self, host: str) -> bool: ...
+            if isinstance(self._cluster, ReroutesSlowly):
+                await asyncio.sleep(self._cluster.rerouting_s)
 
 
 async def _expect_reset(cluster: Cluster, node: str, say: Callable[[str], None]) -> None:
     """Prepare a node for a reset by its watchdog, so that the reset causes the longest possible downtime."""
     is_arranged = False
     with contextlib.suppress(ClusterError):  # raised if no DCS member answers an anonymous query
-        is_arranged = not isinstance(cluster, _ExpectsResets) or await cluster._expect_reset(node)
+        is_arranged = not isinstance(cluster, ExpectsResets) or await cluster.expect_reset(node)
     if not is_arranged:
         say(f"the leader of the DCS cannot be moved to {node}, so the downtime may not be the longest")
 
@@ -343,7 +336,7 @@ async def _worst_moment(
 
     Unless this is the first step, the wait includes one extra iteration of the manager's loop.
     """
-    timeout_s, query = cluster.model.outage_s, system(cluster.spec.system)._loop_query(cluster.spec)
+    timeout_s, query = cluster.model.outage_s, system(cluster.spec.system).manager_loop_query(cluster.spec)
     with contextlib.suppress(ClusterError):  # the target does not exist; the injection reports that
         nodes = {node.name for node in cluster.spec.nodes}
         targets = [name for name in await resolve(step.on, cluster, rng) if name in nodes]
@@ -351,7 +344,7 @@ async def _worst_moment(
         if cluster.spec.watchdog and step.params.get("process") == "manager":
             await _expect_reset(cluster, node, say)
         for _ in range(1 if is_first else 2):
-            if not await cast("_WatchesQueries", cluster)._next_change(node, query, timeout_s):
+            if not await cast(WatchesQueries, cluster).wait_for_change(node, query, timeout_s):
                 say(f"the manager's loop is not visible on {node}, so the downtime may not be the longest")
                 return
             await asyncio.sleep(_ROUND_S)

@@ -76,7 +76,9 @@ def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
             )
         WORKLOADS[name].resolve(workload.params)
         WORKLOADS[name].check_settings(workload)
-    if drill.level != "read-committed" and all(WORKLOADS[name]._ignores_level() for name in drill.workload):
+    if drill.level != "read-committed" and all(
+        WORKLOADS[name].ignores_isolation_level() for name in drill.workload
+    ):
         raise ConfigError(
             f"no workload of this drill can run at the isolation level {drill.level}",
             file=f"drill {drill.name}",
@@ -93,7 +95,7 @@ def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
             )
     if spec is not None:
         check_targets(drill, spec)
-        if drill.worst_timing and not system(spec.system)._loop_query(spec):
+        if drill.worst_timing and not system(spec.system).manager_loop_query(spec):
             raise ConfigError(
                 "Outlast cannot see this manager's loop",
                 file=f"drill {drill.name}",
@@ -129,7 +131,7 @@ def check_workloads(drill: DrillSpec, spec: ClusterSpec) -> None:
         workload = WORKLOADS[name]
         workload.check_system(spec, workload.resolve(asked.params))
         if isinstance(workload, RunsProgram):
-            workload._check_program(drill.workloads())
+            workload.check_program(drill.workloads())
     check_limits_on(drill, spec)
     check_fast_forward(drill, spec)
     if (error := missing_checker_extra(drill)) is not None:

@@ -15,6 +15,7 @@ from outlast._internal.base.polling import poll_interval_s
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.lab.clusters.observation import Observer
 from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.hooks import FailsBack
 from outlast._internal.results.checkers.availability.rejoin import back_in_service
 from outlast._internal.results.history.history import FaultRecord, NodeObservation
 
@@ -49,7 +50,7 @@ class RecoveryWatch:
         healthy_ns: int | None = None
         # Also wait for a failback: the user's own proxy or virtual IP may still move clients back to the node
         # that has just returned.
-        failback_ns = getattr(self._cluster, "_failback_s", 0) * NS_PER_S
+        failback_ns = self._cluster.failback_s * NS_PER_S if isinstance(self._cluster, FailsBack) else 0
         while True:
             pause_s = POLL_S
             if missing := unsettled(

@@ -73,7 +73,7 @@ class HandedLab(KeptLab):
             primary.
     """
 
-    _is_private = True
+    is_private = True
 
     def __init__(self) -> None:
         super().__init__()
@@ -118,7 +118,9 @@ class HandedLab(KeptLab):
                     raise ClusterError("the number of standbys, or of synchronous ones, has changed")
                 self.has_other_primary = roles.primary != first.primary
                 if roles != (self._proved or first):
-                    await system(cluster.spec.system)._confirm_failover(cluster, self.has_other_primary)
+                    await system(cluster.spec.system).confirm_reuse_after_failover(
+                        cluster, self.has_other_primary
+                    )
                 await self._first.contents.restore(cluster, same_primary=not self.has_other_primary)
                 self._proved = roles
         except (OutlastError, OSError) as error:
@@ -129,7 +131,7 @@ async def _first_state(cluster: Cluster) -> _FirstState | None:
     """Capture a cluster's initial state for later comparison. Return None if the state cannot be captured."""
     try:
         async with keeping_probes():
-            contents = await system(cluster.spec.system)._state_to_share(cluster)
+            contents = await system(cluster.spec.system).state_to_share(cluster)
             return _FirstState(await _roles(cluster), contents)
     except (OutlastError, OSError):
         return None

@@ -84,7 +84,7 @@ class ClientRecovery:
         # The limit applies to the database, so it is not scaled for a slow machine.
         until_ns = since_ns + int((max(self._limits_s) + PAST_LIMIT_S) * NS_PER_S)
         while _FAILING_CONNECTIONS in acks or any(at_ns < wanted_ns for at_ns in acks.values()):
-            if not self._has_time(since_ns, until_ns + self._load._slack_ns(wanted_ns), faults):
+            if not self._has_time(since_ns, until_ns + self._load.slack_ns(wanted_ns), faults):
                 return False
             await asyncio.sleep(poll_interval_s(POLL_S))
             acks = self._load.last_acks()

@@ -198,20 +198,20 @@ class Workload:
     Such a workload is prepared before the other workloads start. A single process records the operations of all its
     workers, and the workers are not required to resume writing after a fault.
     """
-    _worker_imports: ClassVar[tuple[str, ...]] = ()
+    worker_imports: ClassVar[tuple[str, ...]] = ()
     """The slow-to-import modules that the workers need.
 
     If any are listed, workers may be forked from one process that has already imported these modules.
     """
-    _uses_libpq: ClassVar[bool] = False
+    uses_libpq: ClassVar[bool] = False
     """Whether all of the workload's clients are known to log in with libpq."""
     worker_module: ClassVar[str] = "outlast._internal.drill.workloads.worker"
     """The module that a worker process runs, with the paths of its configurations as arguments."""
-    _about: ClassVar[str] = ""
+    catalog_description: ClassVar[str] = ""
     """The workload's description, or "" to use the first paragraph of its module's docstring."""
-    _example: ClassVar[str] = "{clients: 8, rate: 100/s}"
+    example_settings: ClassVar[str] = "{clients: 8, rate: 100/s}"
     """The workload's settings in the example drill that ``outlast show`` prints."""
-    _example_cluster: ClassVar[str] = ""
+    example_cluster: ClassVar[str] = ""
     """The ``cluster`` setting of the example drill, or "" if the workload can run on the default cluster."""
 
     def __init_subclass__(cls, **options: Any) -> None:
@@ -232,7 +232,7 @@ class Workload:
         """Validate the given parameters, and return them with defaults filled in. Raises ConfigError."""
         return {**self.params, **parse_all(self.name, self.parameters, given)}
 
-    def _ignores_level(self) -> bool:
+    def ignores_isolation_level(self) -> bool:
         """Return whether the clients are known to ignore the drill's isolation level."""
         return self.is_kit
 

@@ -64,13 +64,13 @@ class ProgramRun(Protocol):
 class RunsProgram(Protocol):
     """A workload with a single worker, which runs a user's program."""
 
-    def _program_run(
+    def program_run(
         self, context: LoadContext, config: WorkerConfig, specs: Sequence[WorkloadSpec]
     ) -> ProgramRun:
         """Return the object that manages the program. ``specs`` lists all workloads of the drill."""
 
-    def _check_program(self, specs: Sequence[WorkloadSpec]) -> None:
+    def check_program(self, specs: Sequence[WorkloadSpec]) -> None:
         """Raise ConfigError if the program cannot run on this machine, or together with the other workloads."""
 
-    def _program_paths(self, spec: WorkloadSpec) -> list[str]:
+    def program_paths(self, spec: WorkloadSpec) -> list[str]:
         """Return the paths on this machine that the program may need to access from inside the lab."""

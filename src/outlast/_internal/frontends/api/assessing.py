@@ -128,10 +128,10 @@ def assess(
             changes=subject.changes,
             started_ns=started_ns,
             review=review.items if (review := review_for_lab(names, rto_s=objectives.rto_s)) else None,
-            _selection=selection,
-            _on_verdict=lambda assessment: _LOG.info(early_verdict(assessment)),
+            selection=selection,
+            on_verdict=lambda assessment: _LOG.info(early_verdict(assessment)),
         )
-        return Assessor(request, _LOG.info)._plan() if dry_run else await _in_local_labs(request)
+        return Assessor(request, _LOG.info).plan() if dry_run else await _in_local_labs(request)
 
     with closing(LoopThread()) as loop:
         return loop.run(run())

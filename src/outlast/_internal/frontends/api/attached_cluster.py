@@ -52,7 +52,7 @@ class AttachedHandle(OwnCluster):
         route = conninfo_to_dict(reached.clients) if reached.clients != attached.clients else {}
         return ConnectionInfo(
             {node.name: (node.host, node.port) for node in reached.nodes},
-            self._database or reached.database,
+            self.database_override or reached.database,
             reached.user or defaults()["user"],
             reached.connection.get("passfile"),
             reached.connection,

@@ -55,7 +55,7 @@ class ClusterHandle(ABC):
     def __init__(self, runner: LoopThread, name: str, limits: Limits) -> None:
         self._runner = runner
         self._before_fault: str | None = None
-        self._database: str | None = None  # replaces the cluster's own database during a Django test
+        self.database_override: str | None = None  # replaces the cluster's own database during a Django test
         self.name = name
         self.limits = limits
 
@@ -235,7 +235,7 @@ class ClusterHandle(ABC):
             raise ConfigError("missing argument: pass the values that your application committed")
         wanted = values_query(query, table, column)
         values = list(acknowledged)
-        database = database or self._database
+        database = database or self.database_override
         self.wait_until("healthy")
 
         async def held() -> list[Any]:

@@ -69,15 +69,15 @@ class ConnectionInfo:
 
     For the role ``primary``, they take precedence over the ``primary`` attribute.
     """
-    _hostaddrs: Mapping[str, str] | None = None
+    hostaddrs: Mapping[str, str] | None = None
     """libpq's ``hostaddr`` for the servers that have one, by name."""
 
     def _hostaddrs_of(self, role: str) -> list[str]:
         """Return the ``hostaddr``, or "", of each server to try. The list is empty if no server has one."""
-        if not self._hostaddrs:
+        if not self.hostaddrs:
             return []
         names = [role] if role in self.servers else list(self.servers)
-        return [self._hostaddrs.get(name, "") for name in names]
+        return [self.hostaddrs.get(name, "") for name in names]
 
     def of(self, role: str) -> tuple[Sequence[tuple[str, int]], str]:
         """Return the servers to try for a role or a node, and the value of ``target_session_attrs``."""

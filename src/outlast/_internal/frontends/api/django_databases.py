@@ -100,13 +100,13 @@ def end_sessions(cluster: ClusterHandle) -> None:
 def _execute_in_lab(cluster: ClusterHandle, statement: sql.Composed) -> None:
     async def execute() -> None:
         try:
-            async with await cluster._connect() as connection:
+            async with await cluster._connect() as connection:  # noqa: SLF001 - hidden from users
                 await connection.execute(statement)
         except psycopg.Error as error:
             raise ClusterError(f"{statement.as_string()} failed on {cluster.name}: {error}") from error
 
     if is_lab(cluster):
-        cluster._runner.run(execute())
+        cluster._runner.run(execute())  # noqa: SLF001 - hidden from users
 
 
 def wait_until_usable(cluster: ClusterHandle, route: str | None) -> None:
@@ -117,7 +117,7 @@ def wait_until_usable(cluster: ClusterHandle, route: str | None) -> None:
             return connection.execute("/*NO LOAD BALANCE*/ SELECT pg_is_in_recovery()").fetchone() == (False,)
 
     cluster.wait_until("healthy")
-    cluster._wait_for(reaches_primary, "Django's address to lead to the primary", None)
+    cluster._wait_for(reaches_primary, "Django's address to lead to the primary", None)  # noqa: SLF001 - hidden from users
 
 
 def point_at(cluster: ClusterHandle, route: str | None) -> None:

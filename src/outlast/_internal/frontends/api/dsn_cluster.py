@@ -61,7 +61,7 @@ class DsnCluster(ClusterHandle):
             settings["user"],
             given.get("passfile"),
             {key: value for key, value in given.items() if key not in _OWN},
-            _hostaddrs=hostaddrs,
+            hostaddrs=hostaddrs,
         )
 
     def __enter__(self) -> DsnCluster:
@@ -75,7 +75,7 @@ class DsnCluster(ClusterHandle):
     @property
     def endpoints(self) -> ConnectionInfo:
         """The addresses of the servers."""
-        return replace(self._endpoints, database=self._database or self._endpoints.database)
+        return replace(self._endpoints, database=self.database_override or self._endpoints.database)
 
     @property
     def failover_timeout_s(self) -> float:

@@ -63,26 +63,25 @@ class Injected:
 
     def __init__(self, own: OwnCluster, kind: Fault, on: str, params: Mapping[str, JSON], seed: int) -> None:
         self._own = own
-        self._kind = kind
-        self._on = on
-        self._params = params
-        self._open: OpenInjection | None = None
+        self.fault = kind
+        self.on = on
+        self.params = params
         self.seed = seed
         self.targets: tuple[str, ...] = ()
         self.evidence = ""
 
     def __str__(self) -> str:
-        where = ", ".join(self.targets) or self._on
-        return f"{self._kind.name} on {where}" + (f" ({self.evidence})" if self.evidence else "")
+        where = ", ".join(self.targets) or self.on
+        return f"{self.fault.name} on {where}" + (f" ({self.evidence})" if self.evidence else "")
 
     def __enter__(self) -> Injected:
-        self._own._inject(self)
+        self._own._inject(self)  # noqa: SLF001 - hidden from users
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
                  trace: TracebackType | None) -> None:  # fmt: skip
         try:
-            self._own._heal(self)
+            self._own._heal(self)  # noqa: SLF001 - hidden from users
         except FaultError as worse:
             if error is None:
                 raise
@@ -98,18 +97,19 @@ class OwnCluster(ClusterHandle):
         if fast_forward and (reason := unsupported_reason(spec or lookup.attach(lab, lookup.LOOK).spec)):
             raise ConfigError(reason)
         super().__init__(LoopThread(), lab, limits)
-        self._wanted = spec
+        self.requested_spec = spec
         self._running: Cluster | None = None
         self._injections: Injections | None = None
         self._operator: Future[None] | None = None
+        self._unhealed: dict[Injected, OpenInjection] = {}
         self.keep = keep
-        self._fast_forward = fast_forward
+        self.uses_fast_forward = fast_forward
         self.injected: list[Injected] = []
         self.recordings: list[Recording] = []
 
     def __enter__(self) -> OwnCluster:
         try:
-            running = self._runner.run(self._find() if self._wanted is None else self._bring_up())
+            running = self._runner.run(self._find() if self.requested_spec is None else self._bring_up())
         except BaseException:
             self._runner.close()
             raise
@@ -133,8 +133,8 @@ class OwnCluster(ClusterHandle):
             self._runner.close()
 
     async def _bring_up(self) -> Cluster:
-        assert self._wanted is not None
-        return (await lifecycle.bring_up(self._wanted, self.name, self._say, keep=False)).cluster
+        assert self.requested_spec is not None
+        return (await lifecycle.bring_up(self.requested_spec, self.name, self._say, keep=False)).cluster
 
     async def _find(self) -> Cluster:
         """Attach to the lab that is already running, and wait until its cluster is ready."""
@@ -155,7 +155,7 @@ class OwnCluster(ClusterHandle):
     async def _leave(self) -> None:
         if self._injections is not None and self.keep:
             await self._injections.heal_all()
-        if self._wanted is None:
+        if self.requested_spec is None:
             return
         lab = self.running.lab
         if self.keep:
@@ -202,7 +202,7 @@ class OwnCluster(ClusterHandle):
                 for node in running.spec.nodes
                 if node.name in published
             },
-            self._database or running.spec.database,
+            self.database_override or running.spec.database,
             running.spec.user,
             str(running.credentials.passfile),
             certificates.libpq_parameters(running.lab.folder),
@@ -260,9 +260,9 @@ class OwnCluster(ClusterHandle):
             self._before_fault = (await self._view()).primary
             deadline = deadline_ns(self.failover_timeout_s)
             open_injection = await injections.inject(
-                injected._kind,
-                injected._on,
-                injected._params,
+                injected.fault,
+                injected.on,
+                injected.params,
                 random.Random(injected.seed),
                 planned_ns=now_ns(),
                 deadline=deadline,
@@ -273,9 +273,9 @@ class OwnCluster(ClusterHandle):
                 await injections.heal(open_injection)
                 verb = "did not take effect" if record.effective is False else "may not have taken effect"
                 raise FaultError(
-                    f"{injected._kind.name} on {', '.join(record.targets)} {verb}: {record.evidence}"
+                    f"{injected.fault.name} on {', '.join(record.targets)} {verb}: {record.evidence}"
                 )
-            if not self._fast_forward:
+            if not self.uses_fast_forward:
                 return open_injection
             for skip in await injections.fast_forward(open_injection):
                 injected.evidence += f"; {skip}"
@@ -284,14 +284,13 @@ class OwnCluster(ClusterHandle):
                     raise FaultError(f"fast-forward did not take effect: {skip}")
             return open_injection
 
-        injected._open = self._runner.run(inject())
+        self._unhealed[injected] = self._runner.run(inject())
         self.injected.append(injected)
 
     def _heal(self, injected: Injected) -> None:
-        injections, open_injection = self._injections, injected._open
+        injections, open_injection = self._injections, self._unhealed.pop(injected, None)
         if injections is None or open_injection is None:
             return
-        injected._open = None
         self._runner.run(injections.heal(open_injection), finish=True)
         record = injections.records[open_injection.place]
         if note := ending_note(record.ending, record.ending_evidence):
@@ -332,7 +331,7 @@ class OwnCluster(ClusterHandle):
         """Restart the given servers, or all of them, cleanly and one at a time. Standbys are restarted first."""
         everyone = [node.name for node in self.spec.nodes]
         restarting = operate.restart_all(
-            self.running, nodes or everyone, self._say, _ready_s=self.limits.ready_s
+            self.running, nodes or everyone, self._say, ready_s=self.limits.ready_s
         )
         return tuple(self._runner.run(restarting))
 
@@ -385,7 +384,7 @@ class OwnCluster(ClusterHandle):
             params: The workload's parameters.
         """
         flattered = [key for key in LIMITS if key in (limits or {}) and LIMITS[key].includes_detection]
-        if self._fast_forward and flattered:
+        if self.uses_fast_forward and flattered:
             reason = (
                 f"{', '.join(flattered)} cannot be checked with fast-forward, which skips failure detection"
             )

@@ -75,7 +75,7 @@ class DjangoPlugin:
         The alternative, overriding pytest-django's fixtures, would conflict with a project's own overrides.
         """
         if self._cluster is not None:
-            self._cluster._database = self._database if uses_database(item) else None
+            self._cluster.database_override = self._database if uses_database(item) else None
         names: list[str] = getattr(item, "fixturenames", [])
         if uses_database(item) and "_ha_django_settings" not in names:
             users = [at for at, name in enumerate(names) if name in _AFTER_DATABASE_SETUP]
@@ -166,9 +166,9 @@ class DjangoPlugin:
                     f"no test database was created, so tests would empty {names['default']} on your cluster",
                     hint="remove your own django_db_setup fixture",
                 )
-        _ha_django_cluster._database = self._database = names["default"]
+        _ha_django_cluster.database_override = self._database = names["default"]
         yield
-        _ha_django_cluster._database = self._database = None
+        _ha_django_cluster.database_override = self._database = None
         self._recover()
         with _failing_the_test():
             databases.end_sessions(_ha_django_cluster)

@@ -18,16 +18,20 @@ class ReusedCluster(OwnCluster):
     """
 
     def __init__(self, fresh: OwnCluster, kept: KeptLab) -> None:
-        assert fresh._wanted is not None
-        if reason := reuse_obstacle(fresh._wanted):
+        assert fresh.requested_spec is not None
+        if reason := reuse_obstacle(fresh.requested_spec):
             raise ConfigError(reason, key="reuse")
         super().__init__(
-            fresh._wanted, fresh.name, fresh.limits, keep=fresh.keep, fast_forward=fresh._fast_forward
+            fresh.requested_spec,
+            fresh.name,
+            fresh.limits,
+            keep=fresh.keep,
+            fast_forward=fresh.uses_fast_forward,
         )
         self._kept = kept
 
     async def _bring_up(self) -> Cluster:
-        spec = self._wanted
+        spec = self.requested_spec
         assert spec is not None
         return await self._kept.take(spec, spec.name, self._say, same_primary=not is_symmetric(spec))
 
@@ -37,7 +41,7 @@ class ReusedCluster(OwnCluster):
         if self.keep:
             await lifecycle.keep_lab(self.running)
             self._kept.forget()
-        elif reuse_obstacle(self.spec, (injected._kind for injected in self.injected)):
+        elif reuse_obstacle(self.spec, (injected.fault for injected in self.injected)):
             await self._kept.drop()
         else:
             # If the cluster does not recover, the next test detects that and gets a fresh lab.

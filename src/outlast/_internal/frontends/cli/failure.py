@@ -54,9 +54,9 @@ def _has_own_kind(error_class: type) -> bool:
     """Return whether an error class has its own ``kind`` in the output.
 
     A class uses the kind of a base class if its name starts with an underscore, or if it sets
-    ``_has_own_kind = False``.
+    ``has_own_kind = False``.
     """
-    return not error_class.__name__.startswith("_") and bool(vars(error_class).get("_has_own_kind", True))
+    return not error_class.__name__.startswith("_") and bool(vars(error_class).get("has_own_kind", True))
 
 
 def failure_of(error: BaseException) -> tuple[CommandFailure, int]:

@@ -56,7 +56,7 @@ def _warm_up(systems: list[str]) -> None:
         import_module(module)
     for name in systems:
         rules_of(name)
-        system(name)._warm_up()
+        system(name).warm_up_for_forks()
 
 
 def _run(folder: str, streams: list[int], server: int) -> NoReturn:

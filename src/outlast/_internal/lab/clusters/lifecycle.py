@@ -263,7 +263,7 @@ async def bring_up(
                 await beside
             finally:
                 beside.cancel()
-            await kind._load_data(cluster, progress)
+            await kind.load_user_data(cluster, progress)
             await apply_links(cluster)
             await _sync_disks(lab, spec)
         _tell_other_ports(spec, lab, progress)

@@ -23,6 +23,7 @@ from outlast._internal.lab.interfaces.base import (
     HasConsensus,
     HasLeaderRecord,
 )
+from outlast._internal.lab.interfaces.hooks import LimitsSampling
 from outlast._internal.lab.interfaces.http import keep_alive
 from outlast._internal.lab.interfaces.probes import Observable, observation_of
 from outlast._internal.lab.interfaces.supervisor import report_progress, sleep_between_probes, supervised_task
@@ -65,7 +66,7 @@ class Observer:
     def __init__(self, cluster: Cluster, keep_s: float = 0.5) -> None:
         self._cluster = cluster
         self._keep_ns = int(keep_s * NS_PER_S)
-        self._pause_s_min: float = getattr(cluster, "_sample_s_min", 0.0)
+        self._pause_s_min = cluster.sample_s_min if isinstance(cluster, LimitsSampling) else 0.0
         self._changed_ns = 0
         self._longest: dict[str, float] = {}
         self.look_s = 0.0

@@ -251,7 +251,7 @@ async def restart_all(
     progress: Progress,
     *,
     primary_first: bool = False,
-    _ready_s: float = WHOLE_TIMEOUT_S,
+    ready_s: float = WHOLE_TIMEOUT_S,
 ) -> list[str]:
     """Restart members one at a time, wait for a healthy cluster after each, and return the order that was used.
 
@@ -276,5 +276,5 @@ async def restart_all(
             await restart_member(cluster, name)
         elif isinstance(cluster, Restartable):
             await cluster.restart(name)
-        await wait_until_ready(cluster, _ready_s)
+        await wait_until_ready(cluster, ready_s)
     return order

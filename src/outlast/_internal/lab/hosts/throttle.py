@@ -83,14 +83,14 @@ class Throttle:
     @property
     def pace(self) -> DiskPace | None:
         """The recorded I/O limits, or None if the disk is not throttled."""
-        return DiskPace(**self._read()[1]) if self.record.exists() else None
+        return DiskPace(**self.read_record()[1]) if self.record.exists() else None
 
     def hold(self, device: str, pace: DiskPace, init: int | None) -> None:
         """Apply I/O limits to a device, and remove them from any device that was recorded before.
 
         Raises HostError if the kernel rejects the limits.
         """
-        before = self._read()[0]
+        before = self.read_record()[0]
         limits = asdict(pace)
         write_atomic(self.record, json.dumps({"devices": [*before, device], "pace": limits}))
         for old in before:
@@ -105,7 +105,7 @@ class Throttle:
 
     def end(self) -> None:
         """Remove the limits and their record. Safe to repeat."""
-        for device in self._read()[0]:
+        for device in self.read_record()[0]:
             if not _is_anothers(device, self.record.parent):
                 lift(device)
         self.record.unlink(missing_ok=True)
@@ -120,12 +120,12 @@ class Throttle:
         if self.pace in (None, DiskPace()):
             self.end()
         else:
-            self.moved(self._read()[0][-1], init)
+            self.moved(self.read_record()[0][-1], init)
 
     @contextlib.contextmanager
     def lifted(self, init: int | None) -> Iterator[None]:
         """Suspend the limits for the duration of the ``with`` block."""
-        devices, limits = self._read()
+        devices, limits = self.read_record()
         for device in devices:
             lift(device)
         try:
@@ -134,7 +134,7 @@ class Throttle:
             if devices and self.record.exists():  # a missing record means that the fault has been healed
                 _set(devices[-1], limits, init)
 
-    def _read(self) -> tuple[list[str], dict[str, int]]:
+    def read_record(self) -> tuple[list[str], dict[str, int]]:
         try:
             saved = json.loads(self.record.read_text())
         except FileNotFoundError:
@@ -155,7 +155,7 @@ def end_all(lab_folder: Path) -> None:
 
 def devices(lab_folder: Path) -> frozenset[str]:
     """Return the devices that are recorded as throttled in a lab's directory."""
-    return frozenset(device for record in records(lab_folder) for device in Throttle(record)._read()[0])
+    return frozenset(device for record in records(lab_folder) for device in Throttle(record).read_record()[0])
 
 
 def left(devices: Iterable[str], lab_folder: Path) -> list[str]:

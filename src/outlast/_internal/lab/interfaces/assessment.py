@@ -40,7 +40,7 @@ class FailureMode:
             failover. They are added to the default downtime limit, but not to an RTO that the user specified.
         assumes: A description of what the lab does on the user's behalf in this failure, such as restarting a
             process, or "".
-        _replaces: The name that the same failure has on a cluster with other settings, or "".
+        replaces: The name that the same failure has on a cluster with other settings, or "".
     """
 
     drill: DrillSpec
@@ -55,7 +55,7 @@ class FailureMode:
     is_brief: bool = False
     unavoidable: str = ""
     assumes: str = ""
-    _replaces: str = ""
+    replaces: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -65,8 +65,8 @@ class ObservedSymptom:
     Attributes:
         causes: The names of the causes that the run's report identifies.
         rto_s: The user's recovery time objective or, outside an assessment, the drill's downtime limit, if any.
-        _outlasted_failover: Whether the outage never ended, although another node had been promoted.
-        _is_untestable: Whether the assessment is unable to test remedies, because it cannot change the cluster's
+        outlasted_failover: Whether the outage never ended, although another node had been promoted.
+        is_untestable: Whether the assessment is unable to test remedies, because it cannot change the cluster's
             settings. The system should then leave out guesses, and propose only remedies for an identified cause.
     """
 
@@ -76,8 +76,8 @@ class ObservedSymptom:
     two_writers_s: float | None = None
     causes: tuple[str, ...] = ()
     rto_s: float | None = None
-    _outlasted_failover: bool = False
-    _is_untestable: bool = False
+    outlasted_failover: bool = False
+    is_untestable: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,13 +87,13 @@ class Remedy:
     Attributes:
         settings: The new values, keyed by the cluster file keys that ``--set`` accepts.
         cost: What the user gives up by making the change.
-        _erases_data: Whether the change lets the cluster erase a node's data. If the configuration review suggested
+        erases_data: Whether the change lets the cluster erase a node's data. If the configuration review suggested
             corrections, the assessment first tries those alone. It uses this remedy only if they fail.
     """
 
     settings: Mapping[str, object]
     cost: str
-    _erases_data: bool = field(default=False, kw_only=True)
+    erases_data: bool = field(default=False, kw_only=True)
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
-from typing import Final
+from typing import Final, Protocol, runtime_checkable
 
 from outlast._internal.base.errors import HostError
 from outlast._internal.lab.hosts.base import Host, Program
@@ -12,13 +12,18 @@ from outlast._internal.lab.hosts.base import Host, Program
 _COMMAND: Final = ".command.json"
 
 
-def patterns_of(owner: object) -> tuple[str, ...]:
-    """Return glob patterns that match the configuration files of a cluster or service on a host.
+@runtime_checkable
+class HasConfigFiles(Protocol):
+    """A cluster or service that keeps configuration files on its hosts."""
 
-    The patterns are relative to the host's directory. ``owner`` lists them in its ``_config_files`` attribute. They
-    must not match password files or private keys.
-    """
-    return (*getattr(owner, "_config_files", ()), f"*{_COMMAND}")
+    config_file_patterns: tuple[str, ...]
+    """Glob patterns, relative to a host's directory. They must not match password files or private keys."""
+
+
+def patterns_of(owner: object) -> tuple[str, ...]:
+    """Return glob patterns that match the configuration files of a cluster or service on a host."""
+    own = owner.config_file_patterns if isinstance(owner, HasConfigFiles) else ()
+    return (*own, f"*{_COMMAND}")
 
 
 async def spawn_recorded(host: Host, program: Program) -> None:

@@ -12,14 +12,14 @@ from outlast._internal.results.history.features import FeatureState
 class ShowsFeatures(Protocol):
     """A cluster that can report whether features such as synchronous replication and WAL archiving work."""
 
-    _features_wait_s: float
+    features_wait_s: float
     """The minimum timeout, in seconds, for the features to work again after every node has rejoined."""
 
-    async def _features(self) -> Sequence[FeatureState]:
+    async def feature_states(self) -> Sequence[FeatureState]:
         """Return the state of each feature that is configured. Raises ClusterError."""
         ...
 
-    async def _features_again(self, wanted: Sequence[FeatureState], since_ns: int) -> Sequence[FeatureState]:
+    async def recheck_features(self, wanted: Sequence[FeatureState], since_ns: int) -> Sequence[FeatureState]:
         """Return the current state of these features, in the same order. Raises ClusterError.
 
         Args:
@@ -28,7 +28,7 @@ class ShowsFeatures(Protocol):
         """
         ...
 
-    async def _features_despite(
+    async def features_despite(
         self, wanted: Sequence[FeatureState], affected: Collection[str]
     ) -> Sequence[FeatureState]:
         """Return the state of each ``wanted`` feature that should keep working while ``affected`` members are down.

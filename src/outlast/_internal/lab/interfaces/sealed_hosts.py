@@ -73,7 +73,7 @@ class HasSealedHosts(HasEntryHost, Protocol):
         """Start all enabled services, including those that the cluster itself has stopped."""
         ...
 
-    async def _before_fault(self, targets: Collection[str]) -> None:
+    async def note_running_services(self, targets: Collection[str]) -> None:
         """Record which services must be started again if the coming fault reboots one of the ``targets``."""
         ...
 

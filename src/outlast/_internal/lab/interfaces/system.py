@@ -154,7 +154,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     async def populate(self, cluster: ClusterT, progress: Progress) -> None:
         """Load the initial data while the standbys join. Services start afterwards."""
 
-    async def _load_data(self, cluster: ClusterT, progress: Progress) -> None:
+    async def load_user_data(self, cluster: ClusterT, progress: Progress) -> None:
         """Load the files in the ``data`` setting into the healthy cluster, and wait until they are replicated."""
 
     @abstractmethod
@@ -183,7 +183,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
 
     # Assessment
 
-    async def _state_to_share(self, cluster: ClusterT) -> ClusterState:
+    async def state_to_share(self, cluster: ClusterT) -> ClusterState:
         """Capture the state to which an assessment resets the lab before it runs another drill there.
 
         Raises ClusterError.
@@ -192,11 +192,15 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
             raise ClusterError(obstacle)
         return await self.take_baseline(cluster)
 
-    async def _confirm_failover(self, cluster: ClusterT, has_other_primary: bool) -> None:
+    async def confirm_reuse_after_failover(self, cluster: ClusterT, has_other_primary: bool) -> None:
         """Raise ClusterError unless a lab that has failed over can be reused in place of a new lab."""
         raise ClusterError("the primary or its timeline has changed")
 
-    def _warm_up(self) -> None:
+    def needs_own_build(self, spec: ClusterSpec) -> bool:
+        """Return whether the cluster needs an extension that a downloaded build of its server would lack."""
+        return False
+
+    def warm_up_for_forks(self) -> None:
         """Do expensive initialization once, so that the processes that are forked for drills need not repeat it."""
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
@@ -219,7 +223,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """Return why the cluster is configured to block writes until the drill's faults end, or "" if it is not."""
         return ""
 
-    def _remedied(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec | None:
+    def remedied_spec(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec | None:
         """Return the spec with the settings of a proposed fix applied.
 
         Return None if the caller should apply the settings itself, as ordinary ``--set`` overrides.
@@ -228,39 +232,39 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """
         return None
 
-    def _precautions(self, spec: ClusterSpec, review: Sequence[ReviewItem]) -> Sequence[Remedy]:
+    def fix_precautions(self, spec: ClusterSpec, review: Sequence[ReviewItem]) -> Sequence[Remedy]:
         """Return changes to add to any fix that an assessment proposes.
 
         They prevent problems that the review has reported, but that a drill would reveal only by chance.
         """
         return ()
 
-    def _packed(self, spec: ClusterSpec) -> bytes:
+    def packed_files(self, spec: ClusterSpec) -> bytes:
         """Return an archive from which ``outlast drill --packed`` can run this cluster, or b"" if none is needed.
 
         The archive takes the place of the user's configuration files.
         """
         return b""
 
-    def _review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
+    def review_files(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
         """Return the review of the user's configuration files, or None if the cluster does not run such files."""
         return None
 
-    def _unrepaired(self, spec: ClusterSpec) -> ClusterSpec:
+    def spec_without_workarounds(self, spec: ClusterSpec) -> ClusterSpec:
         """Return the spec without the workarounds that a lab applies by default for bugs in the system under test.
 
         A workaround that the user enabled explicitly stays on.
         """
         return spec
 
-    def _loop_query(self, spec: ClusterSpec) -> str:
+    def manager_loop_query(self, spec: ClusterSpec) -> str:
         """Return a SQL query whose result changes with each iteration of the manager's loop on a node, or ""."""
         return ""
 
-    _extra_start_s = 0.0
+    extra_start_s = 0.0
     """How many seconds longer than a typical lab this system's labs take to start."""
 
-    def _simulated(self, spec: ClusterSpec) -> ClusterSpec:
+    def simulated_spec(self, spec: ClusterSpec) -> ClusterSpec:
         """Return the spec that an assessment gives to the simulator, when it searches for more drills to run."""
         return spec
 
@@ -274,7 +278,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
 
     # Reports
 
-    def _layout(self, cluster: Mapping[str, JSON]) -> dict[str, str]:
+    def describe_hosts(self, cluster: Mapping[str, JSON]) -> dict[str, str]:
         """Describe the hosts of a stored run's cluster, for the rules that identify a failure's cause in the logs.
 
         If all clients must connect through one program on one host, such as a single HAProxy, the keys

@@ -292,7 +292,7 @@ def rows_of(
 
 def _events_of(rule: OwnRule, events: Sequence[AlertEvent]) -> list[AlertEvent]:
     """Return the events of one alerting rule, without those of other rules that have the same name."""
-    return [event for event in events if event.name == rule.name and (OWN_LABEL, rule._label) in event.labels]
+    return [event for event in events if event.name == rule.name and (OWN_LABEL, rule.label) in event.labels]
 
 
 def _row(

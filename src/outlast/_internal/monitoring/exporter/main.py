@@ -33,7 +33,7 @@ def main() -> int:
     path = Path(sys.argv[1])
     # Clear the event loop that was inherited through fork. asyncio detects a fork by a change of PID, but the
     # parent and the child may both be PID 1 in their own namespaces.
-    asyncio._set_running_loop(None)
+    asyncio._set_running_loop(None)  # noqa: SLF001 - asyncio has no public way
     asyncio.run(serve(ExporterConfig.load(path), path.parent))
     return 0
 

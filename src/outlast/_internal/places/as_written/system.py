@@ -106,7 +106,7 @@ class AsWrittenSystem(System[StackCluster]):
     """A cluster that runs the user's own configuration files, unchanged, on sandboxed hosts."""
 
     name = SYSTEM
-    _extra_start_s = 10.0
+    extra_start_s = 10.0
     cluster_type = SwitchableStack
     workload = "append"
     other_builds = OWN_BUILDS
@@ -192,12 +192,12 @@ class AsWrittenSystem(System[StackCluster]):
         if self.illegal(spec):
             return spec
         spec = with_extensions(spec, places := check_data(spec))
-        if not self._needs_own_build(spec):
+        if not self.needs_own_build(spec):
             await provide_postgres(spec, progress)
         supplied = {Path(path).stem for host in stack_of(spec).hosts for path in host.matching("*.control")}
         require_extensions(spec, places, supplied)
         await provide_patroni(spec, stack_of(spec), progress)
-        if "postgres" not in spec.bin and not self._needs_own_build(spec):
+        if "postgres" not in spec.bin and not self.needs_own_build(spec):
             await provide_features(stack_of(spec), self.postgres(spec), progress)
         spec = LabPrograms(spec, stack_of(spec), self.postgres(spec)).prepared()
         added = login_differences(spec, stack_of(spec))
@@ -225,7 +225,7 @@ class AsWrittenSystem(System[StackCluster]):
         """Return the versions that the lab was made with."""
         return facts_of(spec).get("versions", {})
 
-    def _needs_own_build(self, spec: ClusterSpec) -> bool:
+    def needs_own_build(self, spec: ClusterSpec) -> bool:
         return facts_of(spec)["manager"] == "repmgr"  # conda-forge's PostgreSQL lacks repmgr's extension
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
@@ -274,17 +274,17 @@ class AsWrittenSystem(System[StackCluster]):
         """Return why strict synchronous replication blocks commits in this drill, or ""."""
         return manager_system(spec).intended_wait(effective_spec(spec), symptom)
 
-    def _remedied(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
+    def remedied_spec(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
         return with_fix(spec, settings)
 
-    def _precautions(self, spec: ClusterSpec, review: Sequence[ReviewItem]) -> Sequence[Remedy]:
+    def fix_precautions(self, spec: ClusterSpec, review: Sequence[ReviewItem]) -> Sequence[Remedy]:
         rules = {item.rule for item in review}
         precautions = [_correction(_UNANNOUNCED)] if _UNANNOUNCED in rules else []
         if "patroni-overwrites-leader-key" in rules and (upgrade := patroni_upgrade(spec, stack_of(spec))):
             precautions.append(upgrade)
         return precautions
 
-    def _review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
+    def review_files(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
         from outlast._internal.review.files import (
             review_files,  # imported here, because drills do not need it
         )
@@ -298,29 +298,29 @@ class AsWrittenSystem(System[StackCluster]):
             return None
         return tuple(item for item in items if item.cluster)
 
-    def _loop_query(self, spec: ClusterSpec) -> str:
-        return manager_system(spec)._loop_query(spec)
+    def manager_loop_query(self, spec: ClusterSpec) -> str:
+        return manager_system(spec).manager_loop_query(spec)
 
-    def _packed(self, spec: ClusterSpec) -> bytes:
+    def packed_files(self, spec: ClusterSpec) -> bytes:
         return packed(known_stack(spec))
 
-    async def _state_to_share(self, cluster: StackCluster) -> StackBaseline:
+    async def state_to_share(self, cluster: StackCluster) -> StackBaseline:
         return await stack_baseline(cluster)
 
-    async def _confirm_failover(self, cluster: StackCluster, has_other_primary: bool) -> None:
+    async def confirm_reuse_after_failover(self, cluster: StackCluster, has_other_primary: bool) -> None:
         await confirm_failover(cluster, has_other_primary)
 
-    def _warm_up(self) -> None:
+    def warm_up_for_forks(self) -> None:
         stack_adapter()
 
-    def _simulated(self, spec: ClusterSpec) -> ClusterSpec:
+    def simulated_spec(self, spec: ClusterSpec) -> ClusterSpec:
         return simulated_spec(spec) or spec
 
     def simulation_obstacle(self, spec: ClusterSpec) -> str | None:
         """Return why the cluster cannot be simulated: the simulator needs a translated cluster file."""
         return "the simulation requires a cluster file from outlast import"
 
-    def _layout(self, cluster: Mapping[str, JSON]) -> dict[str, str]:
+    def describe_hosts(self, cluster: Mapping[str, JSON]) -> dict[str, str]:
         facts = cluster.get("stack")
         return layout_of(cast("StackFacts", facts)) if isinstance(facts, dict) and "hosts" in facts else {}
 
@@ -374,7 +374,7 @@ class AsWrittenSystem(System[StackCluster]):
         lab_build(cluster.lab)  # record the PostgreSQL build now, because the user's files may change later
         await load_dataset(cluster, progress)
 
-    async def _load_data(self, cluster: StackCluster, progress: Progress) -> None:
+    async def load_user_data(self, cluster: StackCluster, progress: Progress) -> None:
         await load_data(cluster, progress)
 
 

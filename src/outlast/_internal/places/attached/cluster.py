@@ -57,13 +57,13 @@ class AttachedServers(FeaturedServers):
             must name the schema.
     """
 
-    _features_wait_s = RETRY_WAIT_S
+    features_wait_s = RETRY_WAIT_S
     relayed_timeouts: tuple[str, ...] | None = None
     """The names of the client timeouts that still work when all connections go through a forwarding process (a relay).
 
     It is None if the connections do not all go through a relay.
     """
-    _needs_candidate = True
+    needs_candidate = True
     """Whether a fault requires a standby that could take over. It is off for a Kubernetes copy with one server."""
 
     def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> None:
@@ -83,7 +83,7 @@ class AttachedServers(FeaturedServers):
         """The components, such as the manager, that must be verified to belong to these servers before any action."""
         self.node_hosts: NodeHosts | None = None
         """The facts that the safety guards have observed on the nodes' machines for the current run."""
-        self._run_notes: Mapping[str, JSON] = {}
+        self.run_notes: Mapping[str, JSON] = {}
         self.host_versions: Mapping[str, str] = {}
         """The versions of the hosts' programs, if an assessment has read them."""
         self.sound_hosts: NodeHosts | None = None
@@ -262,7 +262,7 @@ class AttachedServers(FeaturedServers):
         return tuple(routes)
 
     @property
-    def _stated_dsn(self) -> str:
+    def stated_client_dsn(self) -> str:
         return self.attached.clients or ""
 
     def _is_ours(self, seen: ServerSighting) -> bool:

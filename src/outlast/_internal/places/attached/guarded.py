@@ -41,7 +41,7 @@ class AttachedCluster(AttachedServers):
 
     load_schema = LOAD_NAME
     _node_names: Mapping[str, str] = {}
-    _in_place_type = "outlast._internal.assess.attached.in_place:InPlace"
+    in_place_type = "outlast._internal.assess.attached.in_place:InPlace"
     """The import path of the class that runs ``outlast assess --in-place`` on this kind of cluster."""
 
     @cached_property
@@ -83,7 +83,7 @@ class AttachedCluster(AttachedServers):
         ]
         return await self.machines.holder_of(first.get("hostaddr") or first.get("host", ""))
 
-    async def _awaits_operator(self, node: str) -> bool:
+    async def awaits_operator(self, node: str) -> bool:
         return node in self.machines.left_down
 
     def guard(self, kind: Fault) -> Fault:

@@ -236,7 +236,7 @@ class SwitchoverAttachment(ManagerAttachment, ABC):
     def manager(self, access: ManagerAccess) -> PrimaryManager:
         """Return a client of the manager."""
 
-    async def _may_overwrite_leader_key(self, access: ManagerAccess) -> bool:
+    async def may_overwrite_leader_key(self, access: ManagerAccess) -> bool:
         """Return whether a former primary might take the leader key back, judging by the manager's API alone."""
         return False
 

@@ -46,12 +46,12 @@ class AttachedSystem(System[AttachedCluster]):
         """Return True: the user's cluster may be synchronous even if ``spec`` says that it is not."""
         return True
 
-    def _loop_query(self, spec: ClusterSpec) -> str:
+    def manager_loop_query(self, spec: ClusterSpec) -> str:
         lab = lookup.open_lab(spec.name, lookup.LOOK)
         if (lab.folder / RECORD).exists():
-            return system(json.loads((lab.folder / RECORD).read_text())["manager"])._loop_query(spec)
+            return system(json.loads((lab.folder / RECORD).read_text())["manager"]).manager_loop_query(spec)
         cluster = attached(lab)
-        return system(cluster.manager)._loop_query(spec) if cluster.attachment else ""
+        return system(cluster.manager).manager_loop_query(spec) if cluster.attachment else ""
 
     def target_hosts(self, spec: ClusterSpec, target: str) -> tuple[str, ...]:
         """Return every host for the target ``entry-host``, because any of them may hold the clients' address."""

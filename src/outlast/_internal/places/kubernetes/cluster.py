@@ -66,16 +66,16 @@ class KubernetesCluster(AttachedCluster):
     attached: KubernetesSpec
     pins_sessions = True
     _examine = on_demand(".doctor:examine_in_kubernetes")
-    _rerouting_s = 0.0
+    rerouting_s = 0.0
     """How many seconds a fault with ``heal: after_failover`` stays active after a standby has been promoted.
 
     This wait does not depend on the RTO.
     """
-    _in_place_type = "outlast._internal.assess.kubernetes.in_place:KubernetesInPlace"
+    in_place_type = "outlast._internal.assess.kubernetes.in_place:KubernetesInPlace"
     _primary_manager = on_demand(".switchover:primary_manager")
     _cloudnative_settings = on_demand(".cloudnative.settings:running_settings")
     relayed_timeouts = ("connect", "query")
-    _sample_s_min = 0.25
+    sample_s_min = 0.25
     """The shortest interval, in seconds, between samples of a server's state.
 
     The samples go through the relay pod, where faster sampling would cost as much CPU as the workload.
@@ -414,7 +414,7 @@ class KubernetesCluster(AttachedCluster):
         await super().refresh_sync(seen)
         if self.section.operator == CLOUDNATIVE and self.section.resource:
             settings = await self._cloudnative_settings(self.kubectl, self.section.resource)
-            self._run_notes = {**self._run_notes, RULE_SETTINGS: settings}
+            self.run_notes = {**self.run_notes, RULE_SETTINGS: settings}
 
     def _sync_manager(self) -> object:
         """Return the source of the replication mode: the manager's API, or else the operator's resource."""

@@ -9,7 +9,7 @@ from typing import Final
 
 from outlast._internal.base.config import ClientsSpec, DrillSpec, load_drill
 from outlast._internal.base.errors import UnavailableError
-from outlast._internal.places.kubernetes.operators.cloudnative import _outage_s
+from outlast._internal.places.kubernetes.operators.cloudnative import expected_outage_s
 
 LOG: Final = logging.getLogger("outlast.plugins.kubernetes")
 
@@ -69,7 +69,7 @@ def lengthened(drill: DrillSpec, outage_s: float) -> DrillSpec:
         return drill  # the user has chosen another fault
     # Allow at least the downtime that CloudNativePG's default timeouts imply. The `outage_s` from the cluster file
     # may be shorter, because the user may have set it to their recovery time objective.
-    heal_s = LIVENESS_S + max(outage_s, _outage_s({}))
+    heal_s = LIVENESS_S + max(outage_s, expected_outage_s({}))
     duration_s = drill.duration_s
     if "duration" in drill.shipped_keys:
         duration_s += heal_s - entry.heal

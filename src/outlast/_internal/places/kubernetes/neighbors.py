@@ -9,10 +9,10 @@ import json
 from collections import defaultdict
 from collections.abc import Collection
 
-from outlast._internal.places.kubernetes.discovery.pod_groups import _groups, _lasting_pods
+from outlast._internal.places.kubernetes.discovery.pod_groups import group_pods, lasting_pods
 from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
 from outlast._internal.places.kubernetes.pod import Pod
-from outlast._internal.places.kubernetes.pod_removal import _RefusedError
+from outlast._internal.places.kubernetes.pod_removal import RemovalRefusedError
 
 
 async def check_neighbors(
@@ -37,7 +37,7 @@ async def check_neighbors(
     what = "cordon" if fault == "node_drain" else "partition"
     affected = f"other databases that a {what} of the node {machine} may affect: {'; '.join(found.values())}"
     if "*" not in allowed and found.keys() - allowed:
-        raise _RefusedError(
+        raise RemovalRefusedError(
             f"{fault} was refused; {affected}",
             hint="an operator may move every primary off that node; to accept that, set "
             f"kubernetes.drain_may_affect to {json.dumps(sorted({*allowed, *found}))} in the cluster file and "
@@ -52,13 +52,13 @@ async def _databases(kubectl: Kubectl, machine: str, own_uids: Collection[str]) 
     Standbys count too, because a standby on this node may be promoted or may have to restart.
     """
     by_namespace: dict[str, list[Pod]] = defaultdict(list)
-    for pod in await _lasting_pods(
+    for pod in await lasting_pods(
         kubectl, "", "--all-namespaces", f"--field-selector=spec.nodeName={machine}"
     ):
         if pod.uid not in own_uids:
             by_namespace[pod.document["metadata"]["namespace"]].append(pod)
     found: dict[str, list[str]] = defaultdict(list)
     for namespace, pods in by_namespace.items():
-        for group in _groups(pods):
+        for group in group_pods(pods):
             found[f"{namespace}/{group.name}"] += [f"{group.kind.title} pod {pod.name}" for pod in group.pods]
     return {name: f"{name} ({', '.join(found[name])})" for name in sorted(found)}

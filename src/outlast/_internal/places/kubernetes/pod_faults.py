@@ -26,8 +26,8 @@ from outlast._internal.places.kubernetes.kubectl import KubectlError, KubectlFai
 from outlast._internal.places.kubernetes.pod import Pod
 from outlast._internal.places.kubernetes.pod_removal import (
     BudgetError,
+    RemovalRefusedError,
     Victim,
-    _RefusedError,
     delete,
     evict,
     removal_evidence,
@@ -71,7 +71,7 @@ class PodFault(KubernetesFault):
         try:
             injection = await self.prepare(cluster, await resolve(on, cluster, rng), params, rng)
             await self._make_room(in_kubernetes(cluster), injection)
-        except _RefusedError as error:
+        except RemovalRefusedError as error:
             error.is_skippable = True
             raise
         except KubectlError as error:
@@ -204,7 +204,7 @@ class PodEvict(PodFault):
                 steps.append(f"evict {victim}")
             except BudgetError as error:
                 if error.is_permanent and not self._cordons_first:
-                    raise _RefusedError(
+                    raise RemovalRefusedError(
                         f"{error.message} in a dry run, and allows none even when all its pods are healthy",
                         hint=error.hint,
                     ) from error

@@ -39,8 +39,10 @@ class BudgetError(HostError):
     """Whether the budget would refuse even if all its pods were healthy."""
 
 
-class _RefusedError(UnavailableError):
+class RemovalRefusedError(UnavailableError):
     """A fault is not allowed. A suite does not skip the test, unless ``PodFault.set_up`` raised this error."""
+
+    has_own_kind = False
 
     is_skippable = False
 

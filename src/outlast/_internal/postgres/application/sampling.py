@@ -21,6 +21,7 @@ from outlast._internal.base.errors import HostError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.lab.interfaces.hooks import HasOwnRoots
 from outlast._internal.postgres.application.wal_copy import WalCopy, WalDirectory
 from outlast._internal.postgres.servers.views import (
     COMMIT_SETTING,
@@ -186,10 +187,10 @@ class PrimarySampler:
             timeout_s,
         )
         ((data, segment_bytes, system_id, settings),) = await fetch_within(connection, _SERVER, timeout_s)
-        local_path = getattr(self._cluster, "_local_path", lambda _, path: path)
-        self.directories[node] = WalDirectory(
-            local_path(node, Path(data, "pg_wal")), segment_bytes, system_id
-        )
+        wal = Path(data, "pg_wal")
+        if isinstance(self._cluster, HasOwnRoots):
+            wal = self._cluster.path_on_this_machine(node, wal)
+        self.directories[node] = WalDirectory(wal, segment_bytes, system_id)
         server.commit_settings.update(settings)
         server.connections += 1
         server.is_connected = True

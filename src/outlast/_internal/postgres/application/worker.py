@@ -157,12 +157,12 @@ def _run(config: WorkerConfig, file: Path, application: Application, env: dict[s
             )
         )
         assert isinstance(worker, ProgramWorker)
-        worker._env, worker._label = env, label
-        worker._restarts |= application["restart"]
+        worker.env, worker.label = env, label
+        worker.restarts |= application["restart"]
         workers.append(worker)
 
     def labels() -> dict[int, str]:
-        return {session: worker._label for worker in workers for session in worker._sessions[-2:]}
+        return {session: worker.label for worker in workers for session in worker.sessions[-2:]}
 
     samples, drain = file.with_suffix(SAMPLES_SUFFIX), file.with_suffix(DRAIN_SUFFIX)
     heartbeat = Heartbeat(config.ops_folder, "sampler of the program's processes")

@@ -38,12 +38,12 @@ class ApplicationWorkload(ProgramWorkload):
         "command_ended",
         "sql_checks",
     )
-    _compares_all_tables: ClassVar[bool] = True
+    compares_all_tables: ClassVar[bool] = True
 
     def _settings(self, given: Mapping[str, object]) -> ProgramSettings:
         return ProgramSettings.read(self.name, self.parameters, given)
 
-    def _check_program(self, specs: Sequence[WorkloadSpec]) -> None:
+    def check_program(self, specs: Sequence[WorkloadSpec]) -> None:
         from outlast._internal.postgres.application.environment import check_runnable
 
         check_runnable(
@@ -51,7 +51,7 @@ class ApplicationWorkload(ProgramWorkload):
             self._settings(next(workload for workload in specs if workload.name == self.name).params),
         )
 
-    def _program_paths(self, spec: WorkloadSpec) -> list[str]:
+    def program_paths(self, spec: WorkloadSpec) -> list[str]:
         settings = self._settings(spec.params)
         commands = (settings.argv, settings.scripts, *settings.setup, *settings.processes.values())
         variables = {**os.environ, **settings.env}
@@ -70,13 +70,13 @@ class ApplicationWorkload(ProgramWorkload):
 
         from outlast._internal.postgres.application.environment import PRIMARY_NAME
         from outlast._internal.postgres.clients.own_program import CLIENTS
-        from outlast._internal.postgres.clients.program_files import _is_visible, stage_program
+        from outlast._internal.postgres.clients.program_files import is_visible, stage_program
         from outlast._internal.postgres.clients.sql_load import connected
         from outlast._internal.postgres.routes.libpq import LibpqRoute
         from outlast._internal.postgres.servers.settings import POSTGRES_PORT
 
         argv, folder = self.argv(spec.params, spec.clients.follow), Path.cwd()
-        if not await _is_visible(context.host, argv):
+        if not await is_visible(context.host, argv):
             argv, folder = stage_program(argv, folder, context.host.folder / f"{spec.name}-files")
         settings = self._settings(spec.params)
         clients = CLIENTS * (1 + len(settings.processes) + bool(settings.http))
@@ -86,7 +86,7 @@ class ApplicationWorkload(ProgramWorkload):
         # Allow two stop timeouts: one for the program's main process, and then one for its other processes.
         return [replace(config, drain_s=2 * settings.stop_timeout)]
 
-    async def _with_connection_probe(
+    async def with_connection_probe(
         self, context: LoadContext, spec: WorkloadSpec, writers: Sequence[WorkerConfig]
     ) -> WorkerConfig:
         """Enable the probe that tests whether new connections work. In a lab, move its table to a separate schema.
@@ -96,7 +96,7 @@ class ApplicationWorkload(ProgramWorkload):
         from outlast._internal.lab.interfaces.safety import ConfinesLoad
         from outlast._internal.postgres.clients.sql_load import create_tables
 
-        config = await ProgramWorkload._with_connection_probe(self, context, spec, writers)
+        config = await ProgramWorkload.with_connection_probe(self, context, spec, writers)
         if not isinstance(context.cluster, ConfinesLoad):
             table = config.probe_table
             move = f"CREATE SCHEMA IF NOT EXISTS outlast; DROP TABLE IF EXISTS outlast.{table}; "
@@ -106,7 +106,7 @@ class ApplicationWorkload(ProgramWorkload):
                 return replace(config, probe_table=f"outlast.{table}")
         return config
 
-    def _program_run(
+    def program_run(
         self, context: LoadContext, config: WorkerConfig, specs: Sequence[WorkloadSpec]
     ) -> ProgramRun:
         from outlast._internal.drill.workloads import WORKLOADS

@@ -38,7 +38,7 @@ def postgres_of(spec: ClusterSpec) -> PostgresInstall:
         tls=spec.tls,
         libraries=libraries,
         prefer=spec.production_version,
-        _extensions=EXTENSIONS.of(spec),
+        extensions=EXTENSIONS.of(spec),
     )
 
 

@@ -64,7 +64,7 @@ def require_extensions(spec: ClusterSpec, places: Mapping[str, str], supplied: C
         supplied: Extensions that are not checked, because the user's deployment files install them on the hosts.
     """
     wanted = [name for name in EXTENSIONS.of(spec) if name not in supplied]
-    if wanted and (build := _build(spec)) and (lacking := build._lacking(wanted)):
+    if wanted and (build := _build(spec)) and (lacking := build.lacking_extensions(wanted)):
         raise UnavailableError(
             f"{places.get(lacking[0], EXTENSIONS.key)}: {described_lack(build, lacking)}",
             hint=extension_advice(lacking[0], spec),
@@ -92,7 +92,7 @@ def extension_advice(name: str, spec: ClusterSpec) -> str:
         return f"install {name} into your build in {build.bin_dir.parent}, or choose another build with --bin"
     listed = names[0] if len(names) == 1 else f"[{', '.join(names)}]"
     setting = "" if wanting is spec else f" --set {shlex.quote(f'{EXTENSIONS.key}={listed}')}"
-    if not build._lacking(names):
+    if not build.lacking_extensions(names):
         if build == _build(spec):
             return f"check that {name} is installed for the PostgreSQL in {build.bin_dir}"
         return f"PostgreSQL {build.version} ({build.source}) has {name}; to select it, add{setting}"
@@ -100,8 +100,8 @@ def extension_advice(name: str, spec: ClusterSpec) -> str:
         extra = f"{error.hint} && " if (error := extras.missing("fetch")) else ""
         then = f"to select that build, add{setting}" if setting else "the lab then selects that build"
         return f"to get {name}, run: {extra}outlast install postgresql {build.major}; {then}"
-    for major in dict.fromkeys(other.major for other in installed() if not other._lacking(names)):
-        if (other := _build(wanting, major)) and not other._lacking(names):
+    for major in dict.fromkeys(other.major for other in installed() if not other.lacking_extensions(names)):
+        if (other := _build(wanting, major)) and not other.lacking_extensions(names):
             found = f"PostgreSQL {other.version} ({other.source}) has {name}"
             return f"{found}; to select it, add --set version={major}{setting}"
     return _package_advice(names, setting, spec)
@@ -109,11 +109,10 @@ def extension_advice(name: str, spec: ClusterSpec) -> str:
 
 def can_fetch(spec: ClusterSpec, major: int) -> bool:
     """Return whether a build from conda-forge would have every extension and library that the cluster needs."""
-    needs_own = getattr(system(spec.system), "_needs_own_build", None)
     return (
         are_fetchable(EXTENSIONS.of(spec), major)
         and CONTRIB.issuperset(preloaded_libraries(spec))
-        and not (needs_own and needs_own(spec))
+        and not system(spec.system).needs_own_build(spec)
     )
 
 

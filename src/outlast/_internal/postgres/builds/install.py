@@ -73,7 +73,7 @@ class PostgresInstall:
         lib = self.bin_dir.parent / "lib"
         return any(_is_file(folder / f"{name}.so", self.image) for folder in (lib / "postgresql", lib))
 
-    def _lacking(self, extensions: Sequence[str]) -> list[str]:
+    def lacking_extensions(self, extensions: Sequence[str]) -> list[str]:
         """Return those of ``extensions`` that the build lacks, or [] if its extension directory cannot be found."""
         if not extensions:
             return []
@@ -148,8 +148,8 @@ def find(
     tls: bool = False,
     libraries: Sequence[str] = (),
     prefer: str | None = None,
-    _extensions: Sequence[str] = (),
-    _lacks: Callable[[PostgresInstall], int] = lambda _build: 0,
+    extensions: Sequence[str] = (),
+    count_lacking: Callable[[PostgresInstall], int] = lambda _build: 0,
 ) -> PostgresInstall:
     """Return the PostgreSQL installation to use.
 
@@ -162,10 +162,10 @@ def find(
         tls: Whether the build must have been built with OpenSSL.
         libraries: Among the builds of one major version, one that has these libraries is preferred.
         prefer: An exact version that is preferred among otherwise equal builds.
-        _extensions: The wanted extensions. A build that lacks fewer of them is preferred, but ``libraries`` matters
+        extensions: The wanted extensions. A build that lacks fewer of them is preferred, but ``libraries`` matters
             more.
-        _lacks: A function that counts a build's other missing features. A build with a lower count is preferred,
-            but ``_extensions`` matters more.
+        count_lacking: A function that counts a build's other missing features. A build with a lower count is preferred,
+            but ``extensions`` matters more.
 
     Raises:
         UnavailableError: No installation matches.
@@ -182,8 +182,8 @@ def find(
         (install for install in candidates if install.major == major),
         key=lambda build: (
             not all(map(build.has_library, libraries)),
-            len(build._lacking(_extensions)),
-            _lacks(build),
+            len(build.lacking_extensions(extensions)),
+            count_lacking(build),
             build.version != prefer,
             version is None and build.source != "wheel",
             build.source == FETCHED,

@@ -53,7 +53,7 @@ def _need(spec: ClusterSpec) -> tuple[str, str] | None:
         wanted = f"PostgreSQL {spec.version}" if spec.version else "PostgreSQL"
         lack = f"{wanted}{' with OpenSSL support (required by tls=on)' if spec.tls else ''} is not installed"
     else:
-        if (absent := install._lacking(EXTENSIONS.of(spec))) and can_fetch(spec, install.major):
+        if (absent := install.lacking_extensions(EXTENSIONS.of(spec))) and can_fetch(spec, install.major):
             return str(install.major), described_lack(install, absent)
         lacking = [name for name in libraries if not install.has_library(name)]
         if not lacking or not CONTRIB.issuperset(libraries):

@@ -114,12 +114,12 @@ class ProgramWorker:
         function = self._recorder.function(config.name if self._in_kit else config.workload)
         self._attempts = LineRecorder(self._recorder, function, self._redacted)
         self._stopped = False
-        self._env = {**os.environ, **environment(config)}
+        self.env = {**os.environ, **environment(config)}
         self._secrets: list[str] = []
-        self._restarts = workload.restarts
-        self._label = ""
+        self.restarts = workload.restarts
+        self.label = ""
         """The name of this program if it runs alongside the main program. It is empty for the main program."""
-        self._sessions: list[int] = []
+        self.sessions: list[int] = []
         """The Unix session ID of each process that was started for the program, oldest first."""
         self._count = 0
         self._since_ns = now_ns()
@@ -135,12 +135,12 @@ class ProgramWorker:
 
     def run(self) -> None:
         """Run the program and record its output and its exit. A program that should restart is run again."""
-        self._secrets = secrets_of_program(self._env, [self._config.argv])
+        self._secrets = secrets_of_program(self.env, [self._config.argv])
         with probing_connections(self._config), self._recorder, self._heartbeat.running():
             while True:
                 self._heartbeat.beat(now_ns())
                 code, last = self._once()
-                if not self._restarts or self._stopped:
+                if not self.restarts or self._stopped:
                     break
                 if self._workload.restarts:
                     self._note(
@@ -151,11 +151,11 @@ class ProgramWorker:
                     )
                 self._log(f"outlast: starting it again after exit code {code}")
                 time.sleep(AGAIN_S)
-            is_supervised = self._label or self._restarts
+            is_supervised = self.label or self.restarts
             good = code == 0 or (
                 self._stopped and (is_supervised or code in (-signal.SIGTERM, 128 + signal.SIGTERM))
             )
-            which = f" of {self._label}" * bool(self._label)
+            which = f" of {self.label}" * bool(self.label)
             failure = "" if good else f"exit code {code}{which}: {last}"
             if not self._in_kit:
                 self._note(self._LIFE_CLIENT, ENDED, Outcome.OK if good else Outcome.FAIL, failure)
@@ -167,7 +167,7 @@ class ProgramWorker:
         try:
             process = subprocess.Popen(
                 list(self._config.argv),
-                env=self._env,
+                env=self.env,
                 cwd=self._config.folder or None,
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
@@ -176,7 +176,7 @@ class ProgramWorker:
             )
         except OSError as error:
             return 127, self._heard(f"cannot run {error.filename or self._config.argv[0]}: {error.strerror}")
-        self._sessions.append(process.pid)
+        self.sessions.append(process.pid)
         # The ``drivers`` workload counts as running only once every program has committed a write. A recorded start
         # is a successful operation and would be mistaken for such a write, so that workload records no starts.
         if not self._in_kit:
@@ -231,14 +231,14 @@ class ProgramWorker:
         recorded = self._attempts.record(line.strip())
         if not (recorded and self._in_kit and line.startswith(("invoke", "ok"))):
             self._log(line)
-        outcome = None if recorded or self._label else self._workload.heard(line)
+        outcome = None if recorded or self.label else self._workload.heard(line)
         if outcome is not None:
             error = "" if outcome is Outcome.OK else self._redacted(line)
             self._note(self._LINE_CLIENT, self._config.workload, outcome, error)
         return line
 
     def _log(self, line: str) -> None:
-        label = self._config.name if self._in_kit else self._label
+        label = self._config.name if self._in_kit else self.label
         print(f"{label}: {line}\n" if label else f"{line}\n", end="", flush=True)
 
     def _note(self, client: int, f: str, outcome: Outcome, error: str) -> None:

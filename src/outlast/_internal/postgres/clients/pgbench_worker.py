@@ -37,7 +37,7 @@ class PgbenchWorker(ProgramWorker):
         self._has_lost_client = False
         ended = super()._once()
         # Restart pgbench only if it has committed at least once: a script that never worked would fail again.
-        self._restarts = self._has_worked
+        self.restarts = self._has_worked
         return ended
 
     def _ask_to_end(self, process: subprocess.Popen[bytes], asked_ns: int) -> int:

@@ -57,7 +57,7 @@ def _is_file(path: Path) -> bool:
     return os.path.isfile(path)  # noqa: PTH113 - Path raises for an argument that is too long to be a name
 
 
-async def _is_visible(host: Host, argv: Sequence[str]) -> bool:
+async def is_visible(host: Host, argv: Sequence[str]) -> bool:
     """Return whether a host sees the current directory, and the files that a command names."""
     paths = [Path.cwd(), *filter(_is_file, (Path.cwd() / argument for argument in argv))]
     seen = await host.run(

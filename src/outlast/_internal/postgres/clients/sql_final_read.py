@@ -79,7 +79,7 @@ class SqlFinalRead:
         self._patience_s = CATCH_UP_TIMEOUT_S if recovered else unscaled(LAST_LOOK_S)
         assert isinstance(cluster, HasServers)
         self._cluster = cluster
-        listed = [workload for workload in workloads if not getattr(workload, "_compares_all_tables", False)]
+        listed = [workload for workload in workloads if not getattr(workload, "compares_all_tables", False)]
         self._tables = [table for workload in listed for table in workload.tables]
         self._compares_all = len(listed) < len(workloads)
         self._queries = {

@@ -66,7 +66,7 @@ _IDLE, _BUSY, _PAUSED, _WAITING = ClientState.IDLE, ClientState.BUSY, ClientStat
 class _AdaptsStatement(Protocol):
     """A workload whose statement depends on its parameters."""
 
-    def _statement_with(self, params: Mapping[str, Any]) -> str: ...
+    def statement_with(self, params: Mapping[str, Any]) -> str: ...
 
 
 class SqlWorker:
@@ -84,7 +84,7 @@ class SqlWorker:
         self._follows = targets.follows
         statement = cast("SendsSql", workload).statement
         if isinstance(workload, _AdaptsStatement):
-            statement = workload._statement_with(config.params)
+            statement = workload.statement_with(config.params)
         self._tables = cast("SendsSql", workload).tables if config.schema else ()
         self._statement = self._adapted(statement)
         self._paced = workload if isinstance(workload, Paced) else None

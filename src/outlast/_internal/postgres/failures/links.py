@@ -28,7 +28,7 @@ def standby_link_cut(catalog: ClusterCatalog, name: str, title: str) -> FailureM
     is_awaited = catalog.mode.waits and not catalog.mode.is_quorum
     standby = "sync-standby" if is_awaited else catalog.candidates()[-1]
     primary = catalog.spec.primary().name
-    cut = step("net_partition", standby, catalog._takeover_s(), kind="replication-only", peers=primary)
+    cut = step("net_partition", standby, catalog.takeover_s(), kind="replication-only", peers=primary)
     awaits_cut_link = catalog.mode.waits and catalog.standby_loss_stalls()
     return replace(
         catalog.survived(name, title, cut, pinned=True),
@@ -42,8 +42,8 @@ def dcs_link_cut(catalog: ClusterCatalog, name: str, title: str) -> FailureMode:
 
     The cluster manager may either keep the primary or replace it. Both outcomes are accepted.
     """
-    cut = step("net_partition", "primary", catalog._takeover_s(), kind="dcs-only")
-    duration_s = START_S + catalog._takeover_s() + WATCH_S
+    cut = step("net_partition", "primary", catalog.takeover_s(), kind="dcs-only")
+    duration_s = START_S + catalog.takeover_s() + WATCH_S
     return catalog.failure(name, title, [cut], duration_s, {}, pinned=True, until="recovered")
 
 
@@ -62,9 +62,9 @@ def _flap_lengths_s(catalog: ClusterCatalog) -> tuple[float, ...]:
     # key in the DCS expires.
     if catalog.loop_s:
         tolerated_s = catalog.tolerated_s()
-        return tolerated_s / 2, tolerated_s + catalog.loop_s, catalog._circumstances.lease_s
+        return tolerated_s / 2, tolerated_s + catalog.loop_s, catalog.circumstances.lease_s
     # The cuts heal while the manager retries, just before it gives up, and while it promotes a standby.
-    tolerated_s, detected_s = catalog._stall_range_s()
+    tolerated_s, detected_s = catalog.stall_range_s()
     return max(1, tolerated_s / 2), max(1, tolerated_s), detected_s + _PROMOTION_S
 
 
@@ -77,8 +77,8 @@ def virtual_address_flaps(catalog: ClusterCatalog, name: str, title: str) -> Fai
     A partition of any keepalived host creates two holders. This failure avoids the primary's host, because the
     cluster manager there might not tolerate the partition.
     """
-    advert_s = catalog._circumstances.advert_s
-    host = next(host for host in catalog._circumstances.vrrp_hosts if host != catalog.spec.primary().name)
+    advert_s = catalog.circumstances.advert_s
+    host = next(host for host in catalog.circumstances.vrrp_hosts if host != catalog.spec.primary().name)
     # TCP doubles its wait after each retransmission, so a connection can stall for twice as long as the cut.
     limit_s = 2 * max(_VRRP_CUTS) * advert_s + 4
     period_s = math.ceil((limit_s + 2) / advert_s) * advert_s

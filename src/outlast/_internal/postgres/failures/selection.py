@@ -28,7 +28,7 @@ def further_failures(catalog: ClusterCatalog) -> Iterator[FailureMode | Untested
         return
     unsupported = []
     for name, title, build in _applicable(catalog):
-        if catalog._supports(name):
+        if catalog.supports(name):
             yield build(catalog, name, title)
         else:
             unsupported.append(title)
@@ -60,21 +60,21 @@ def _applicable(catalog: ClusterCatalog) -> Iterator[_Scenario]:
 
 
 def _of_network(catalog: ClusterCatalog) -> Iterator[_Scenario]:
-    if not catalog._cuts_standby_link():
+    if not catalog.cuts_standby_link():
         yield _Scenario(
             "standby-link-cut", "One standby cannot reach the primary's PostgreSQL", links.standby_link_cut
         )
     if any(member.name != catalog.spec.primary().name for member in catalog.spec.dcs):
         yield _Scenario("dcs-link-cut", "The primary cannot reach the DCS", links.dcs_link_cut)
     name = "network-flaps"
-    if len(catalog._circumstances.vrrp_hosts) > 1:
+    if len(catalog.circumstances.vrrp_hosts) > 1:
         yield _Scenario(name, "The network flaps between keepalived's hosts", links.virtual_address_flaps)
         name = "primary-network-flaps"
     yield _Scenario(name, "The primary's network flaps", links.flaps_around_timeouts)
 
 
 def _of_wal(catalog: ClusterCatalog) -> Iterator[_Scenario]:
-    circumstances = catalog._circumstances
+    circumstances = catalog.circumstances
     if circumstances.archives:
         yield _Scenario("archive-hangs", "The WAL archive hangs during a switchover", wal.archive_hangs)
     if circumstances.uses_pgbackrest:

@@ -40,7 +40,7 @@ def standby_then_primary(catalog: ClusterCatalog, name: str, title: str) -> Fail
     away_s = _moved_on_s(catalog)
     steps = [
         step("stop_all_start_all", standby, away_s + _DARK_S, dcs=False),
-        step("host_power_off", catalog.spec.primary().name, catalog._takeover_s(), START_S + away_s),
+        step("host_power_off", catalog.spec.primary().name, catalog.takeover_s(), START_S + away_s),
     ]
     return sequence(catalog, name, title, steps)
 
@@ -57,9 +57,9 @@ def stale_node_boots_first(catalog: ClusterCatalog, name: str, title: str) -> Fa
     current = ",".join(node.name for node in catalog.standbys)
     steps = [
         step("stop_all_start_all", catalog.spec.primary().name, away_s + _DARK_S, dcs=False),
-        step("host_power_off", current, _DARK_S + catalog._takeover_s() + WATCH_S, dark_at_s),
+        step("host_power_off", current, _DARK_S + catalog.takeover_s() + WATCH_S, dark_at_s),
     ]
-    if others := catalog._circumstances.other_hosts:
+    if others := catalog.circumstances.other_hosts:
         steps.append(step("host_power_off", ",".join(others), _DARK_S, dark_at_s))
     return sequence(catalog, name, title, steps)
 

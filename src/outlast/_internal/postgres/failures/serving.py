@@ -25,7 +25,7 @@ With longer pauses, chance would decide whether the manager sees a failed start.
 
 def connections_exhausted(catalog: ClusterCatalog, name: str, title: str) -> FailureMode | UntestedItem:
     """Return a failure in which the primary briefly refuses all new connections, including health checks."""
-    if obstacle := catalog._circumstances.slots_obstacle:
+    if obstacle := catalog.circumstances.slots_obstacle:
         return UntestedItem(title, obstacle)
     return catalog.survived(name, title, step("connections_exhausted", "primary", _EXHAUSTED_S))
 
@@ -44,7 +44,7 @@ def disk_full(catalog: ClusterCatalog, name: str, title: str) -> FailureMode | U
 
     The node may stay the primary if a restart frees old segments.
     """
-    if not catalog._circumstances.has_own_disks:
+    if not catalog.circumstances.has_own_disks:
         return UntestedItem(title, "the nodes of this lab share a disk; as root, add --set disks=on")
     return _broken_for_good(catalog, name, title, step("wal_full", "primary", "never"), {})
 

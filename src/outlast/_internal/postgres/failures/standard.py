@@ -108,9 +108,9 @@ class FailureCatalog:
 
     def tolerated_s(self) -> float:
         """Return the longest stall of the primary that the manager's settings always tolerate, or 0 if unknown."""
-        return self._stall_range_s()[0]
+        return self.stall_range_s()[0]
 
-    def _stall_range_s(self) -> tuple[float, float]:
+    def stall_range_s(self) -> tuple[float, float]:
         """Return the longest primary stall that is always tolerated, and the longest that is sometimes tolerated."""
         knob = system(self.spec.system).knob
         return knob.rule_s(self.spec) if knob else (0, 0)
@@ -156,14 +156,14 @@ class FailureCatalog:
         if delay_s > self.failover_s and len(self.standbys) == 1:
             yield self.reader_blocks_promotion(self.standbys[0].name)
 
-    def _supports(self, name: str) -> bool:
+    def supports(self, name: str) -> bool:
         """Return whether to test the extra failure scenario ``name`` (see ``_failures.selection``) with this manager.
 
         A scenario is tested only where it is known to give a correct verdict.
         """
         return name in _WITH_ANY_MANAGER
 
-    def _cuts_standby_link(self) -> bool:
+    def cuts_standby_link(self) -> bool:
         """Return whether this manager's subclass already tests a cut link between the primary and a standby.
 
         If so, the generic scenario for that failure is left out.
@@ -171,7 +171,7 @@ class FailureCatalog:
         return False
 
     @cached_property
-    def _circumstances(self) -> Circumstances:
+    def circumstances(self) -> Circumstances:
         return stated_circumstances(self.spec, self.mode.parameters)
 
     @cached_property
@@ -421,9 +421,9 @@ class FailureCatalog:
             )
         )
 
-    def _takeover_s(self) -> float:
+    def takeover_s(self) -> float:
         """Return how long a node needs to replace a lost primary. Proxy delays count only if ``loop_s`` is 0."""
-        lease_s = self._circumstances.lease_s
+        lease_s = self.circumstances.lease_s
         return lease_s + self.loop_s + 3 if self.loop_s else self.failover_s
 
     def standby_delay_s(self) -> float:
@@ -470,7 +470,7 @@ class FailureCatalog:
         failure = self.failure(name, title, list(steps), self._end_s(steps) + WATCH_S, checks, pinned=pinned)
         return replace(failure, tolerated=True)
 
-    def _in_turn(self, name: str, title: str, steps: list[Step]) -> FailureMode:
+    def in_turn(self, name: str, title: str, steps: list[Step]) -> FailureMode:
         """Return a failure made of planned stops.
 
         Each stop waits until the cluster is healthy after the previous one.

@@ -54,7 +54,7 @@ def restore_past_failover(catalog: ClusterCatalog, name: str, title: str) -> Fai
 
 def failover_at_wal_rate(catalog: ClusterCatalog, name: str, title: str) -> FailureMode | UntestedItem:
     """Return a scenario in which the primary loses power while the clients write WAL at the user's production rate."""
-    bytes_per_s = catalog._circumstances.wal_bytes_per_s
+    bytes_per_s = catalog.circumstances.wal_bytes_per_s
     if bytes_per_s > _BYTES_PER_S_MAX:
         return UntestedItem(title, f"a lab's disks hold at most {rate_text(_BYTES_PER_S_MAX)} for that long")
     # Wait for one loop of the cluster manager before the fault, so that the manager has published the primary's WAL

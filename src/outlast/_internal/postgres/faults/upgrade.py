@@ -135,7 +135,7 @@ class MajorUpgrade(Upgrade):
     """
 
     name = "major_upgrade"
-    _destroys = (FeatureKind.LOGICAL_SLOT,)
+    destroyed_features = (FeatureKind.LOGICAL_SLOT,)
     about = "upgrade to the newest PostgreSQL with pg_upgrade, then rebuild the standbys"
     params: tuple[Param, ...] = (
         Param("roll_back", False, "", "roll back to the old data directory after pg_upgrade"),

@@ -28,9 +28,9 @@ class FeaturedServers(ProbedServers):
     The probes change nothing on the servers, unless a subclass sets ``_may_switch_wal``.
     """
 
-    _features_wait_s = 20.0
+    features_wait_s = 20.0
     _may_switch_wal = False
-    _failback_s = 0.0
+    failback_s = 0.0
     """How many seconds the user's proxy or virtual IP may take to move clients to a host that has just started."""
 
     def _read_ports(self) -> Mapping[str, read_ports.ReadPort]:
@@ -41,7 +41,7 @@ class FeaturedServers(ProbedServers):
         """Return the logical slots that the manager maintains, after giving it time to copy them to the standbys."""
         return ()
 
-    async def _features(self) -> Sequence[FeatureState]:
+    async def feature_states(self) -> Sequence[FeatureState]:
         """Return the state of each configured feature, such as WAL archiving or a read port. Raises ClusterError."""
         managed = await self._managed_slots()
         async with self._primary_session() as primary:
@@ -49,16 +49,16 @@ class FeaturedServers(ProbedServers):
                 await replication.synchronous_if_configured(primary),
                 await archiving.before_faults(primary),
                 *await replication.logical_slots(primary, managed),
-                *await read_ports.before_faults(self._read_ports(), primary, self._failback_s),
+                *await read_ports.before_faults(self._read_ports(), primary, self.failback_s),
             ]
         return [state for state in states if state is not None]
 
-    async def _features_again(self, wanted: Sequence[FeatureState], since_ns: int) -> Sequence[FeatureState]:
+    async def recheck_features(self, wanted: Sequence[FeatureState], since_ns: int) -> Sequence[FeatureState]:
         """Probe the features in ``wanted`` again, and return their current states. Raises ClusterError."""
         async with self._primary_session() as primary:
             return [await self._feature_again(state, primary, since_ns) for state in wanted]
 
-    async def _features_despite(
+    async def features_despite(
         self, wanted: Sequence[FeatureState], affected: Collection[str]
     ) -> Sequence[FeatureState]:
         """Probe the read ports in ``wanted`` that should still work while the members in ``affected`` are down.

@@ -116,7 +116,7 @@ class HaproxyService(Service):
     ports: Mapping[str, int] = {"": WRITE_PORT, "read": READ_PORT, "stats": STATS_PORT}
     processes: tuple[str, ...] = (HEALTH_PROCESS, PROCESS)
     logs: Mapping[str, str] = {"haproxy": "log/haproxy.log", "health": "log/health.log"}
-    _config_files = ("haproxy.cfg",)
+    config_file_patterns = ("haproxy.cfg",)
     relays_tls = True
     rendered_settings = on_demand(".defaults:rendered_haproxy")
     config_files = on_demand(".export:haproxy_files")

@@ -85,7 +85,7 @@ class PgbouncerService(Service):
     ports: Mapping[str, int] = {"": CLIENT_PORT}
     processes: tuple[str, ...] = (PROCESS,)
     logs: Mapping[str, str] = {"pgbouncer": "log/pgbouncer.log"}
-    _config_files = ("pgbouncer.ini",)
+    config_file_patterns = ("pgbouncer.ini",)
     rendered_settings = on_demand(".defaults:rendered_pgbouncer")
     config_files = on_demand(".export:pgbouncer_files")
 

@@ -125,4 +125,4 @@ def password(passwords: Credentials, user: str) -> str:
     # of 144 random bits, and takes most of a login's CPU time. Other clients get the usual count, because some
     # drivers reject a low one.
     iterations = 1 if ONLY_OWN_CLIENTS.get() else ITERATIONS
-    return f"PASSWORD {literal(verifier(passwords.password(user), _iterations=iterations))}"
+    return f"PASSWORD {literal(verifier(passwords.password(user), iterations=iterations))}"

@@ -51,7 +51,7 @@ POLL_S: Final = 0.02
 _SERVING: Final = (Role.PRIMARY, Role.STANDBY, Role.READ_ONLY)
 _NOT_STREAMED: Final = ("maintenance", "in archive recovery")
 _WATCH_EVERY_S: Final = 0.05
-"""The poll interval of ``_next_change``.
+"""The poll interval of ``wait_for_change``.
 
 It is short, because the poll watches for a statement that the cluster manager runs in each loop. The manager's session
 may move on to another statement within a fraction of a second.
@@ -76,7 +76,9 @@ class ProbedServers(ABC):
     ) -> Connection:
         """Connect to a node; see ``HasServers``."""
 
-    async def _query(self, node: str, query: str, timeout_s: float = LOOK_TIMEOUT_S) -> list[tuple[Any, ...]]:
+    async def query_node(
+        self, node: str, query: str, timeout_s: float = LOOK_TIMEOUT_S
+    ) -> list[tuple[Any, ...]]:
         """Return a query's rows over a new connection. Raises psycopg.Error, HostError, or OSError (timeouts too)."""
         connection = await self.connect(node, timeout_s=timeout_s)
         try:
@@ -84,7 +86,7 @@ class ProbedServers(ABC):
         finally:
             await connection.close()
 
-    async def _probe(self, node: str, ask: Callable[[Connection], Awaitable[T]]) -> T:
+    async def probe_node(self, node: str, ask: Callable[[Connection], Awaitable[T]]) -> T:
         """Call ``ask`` with a connection to a node. Inside a ``keeping_probes`` block, the connection is reused.
 
         Raises the same errors as ``_query``.
@@ -131,8 +133,8 @@ class ProbedServers(ABC):
         flushes = spec.clocks and not commits_async(spec) and not isinstance(self, ConfinesLoad)
         write = partial(fetch_within, query=FLUSHED_WRITE if flushes else WRITE, timeout_s=LOOK_TIMEOUT_S)
         try:
-            ((transaction,),) = await self._probe(view.primary, write)
-            goal = await self._probe(view.primary, _position)
+            ((transaction,),) = await self.probe_node(view.primary, write)
+            goal = await self.probe_node(view.primary, _position)
         except (psycopg.Error, OSError, TimeoutError) as error:
             return f"cannot write to {view.primary}: {str(error).strip()}"
         others = [
@@ -141,7 +143,7 @@ class ProbedServers(ABC):
         troubles = await asyncio.gather(*(_behind(self, node.name, goal, transaction) for node in others))
         return "; ".join(filter(None, troubles))
 
-    async def _next_change(self, node: str, query: str, timeout_s: float) -> bool:
+    async def wait_for_change(self, node: str, query: str, timeout_s: float) -> bool:
         """Poll a query that returns a single value, and return True once the value increases.
 
         Return False if the first value is NULL, the query fails, or the timeout expires.
@@ -161,7 +163,7 @@ class ProbedServers(ABC):
     async def wall_clock_s(self, node: str) -> float:
         """Return the wall-clock time on a node's server, in seconds since the epoch. Raises HostError."""
         try:
-            ((seconds,),) = await self._query(node, views.CLOCK, scaled(CLOCK_TIMEOUT_S))
+            ((seconds,),) = await self.query_node(node, views.CLOCK, scaled(CLOCK_TIMEOUT_S))
         except (psycopg.Error, OSError, TimeoutError) as error:
             raise HostError(f"{node}: {str(error).strip() or type(error).__name__}") from error
         return cast("float", seconds)
@@ -226,7 +228,7 @@ async def _behind(
     deadline = scaled_deadline_ns(ARRIVAL_S)
     while True:
         try:
-            if goal and (position := await cluster._probe(node, _position)):
+            if goal and (position := await cluster.probe_node(node, _position)):
                 timeline, lsn = position
                 behind = goal[1] - lsn
                 said = f"{node} (timeline {timeline}) is {behind:,} bytes behind the primary (timeline {goal[0]})"
@@ -234,7 +236,7 @@ async def _behind(
                     return ""
             else:
                 said = f"{node} has not replayed the primary's latest transaction"
-                if await cluster._query(node, sees) == [(True,)]:
+                if await cluster.query_node(node, sees) == [(True,)]:
                     return ""
         except (psycopg.Error, OSError, TimeoutError) as error:
             said = f"{node} is unreachable: {str(error).strip()}"

@@ -16,7 +16,7 @@ ITERATIONS: Final = 4096
 SALT_BYTES: Final = 16
 
 
-def verifier(password: str, salt: bytes | None = None, *, _iterations: int = ITERATIONS) -> str:
+def verifier(password: str, salt: bytes | None = None, *, iterations: int = ITERATIONS) -> str:
     """Return the SCRAM verifier to use in ``PASSWORD '…'``. The server stores it unchanged.
 
     A non-ASCII password must be normalized before it is hashed. Such a password is returned unchanged, so that the
@@ -25,11 +25,11 @@ def verifier(password: str, salt: bytes | None = None, *, _iterations: int = ITE
     if not password.isascii():
         return password
     salt = secrets.token_bytes(SALT_BYTES) if salt is None else salt
-    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, _iterations)
+    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, iterations)
     client_key = hmac.digest(salted, b"Client Key", "sha256")
     server_key = hmac.digest(salted, b"Server Key", "sha256")
     stored_key = hashlib.sha256(client_key).digest()
-    return f"SCRAM-SHA-256${_iterations}:{_text(salt)}${_text(stored_key)}:{_text(server_key)}"
+    return f"SCRAM-SHA-256${iterations}:{_text(salt)}${_text(stored_key)}:{_text(server_key)}"
 
 
 def _text(data: bytes) -> str:

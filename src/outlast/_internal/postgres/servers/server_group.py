@@ -50,7 +50,7 @@ class ServerGroup(FeaturedServers):
 
     _prepares_probes = True
     _may_switch_wal = True
-    _config_files: tuple[str, ...] = ("data/*.conf", "data/postmaster.opts")
+    config_file_patterns: tuple[str, ...] = ("data/*.conf", "data/postmaster.opts")
 
     def __init__(self, lab: Lab, spec: ClusterSpec, credentials: Credentials) -> None:
         self.lab = lab
@@ -130,7 +130,7 @@ class ServerGroup(FeaturedServers):
     async def started_at(self, node: str) -> str | None:
         """Return the start time of a node's server, or None if it does not respond."""
         with contextlib.suppress(psycopg.Error, OSError):
-            return str((await self._query(node, _STARTED))[0][0])
+            return str((await self.query_node(node, _STARTED))[0][0])
         return None
 
     async def server_pids(self, node: str) -> list[int]:

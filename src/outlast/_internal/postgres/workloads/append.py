@@ -35,7 +35,7 @@ class AppendWorkload(SqlWorkload):
         small_int("wal_bytes", 0, "additional WAL that each write generates, in bytes", maximum=2**20),
     )
 
-    def _statement_with(self, params: Mapping[str, Any]) -> str:
+    def statement_with(self, params: Mapping[str, Any]) -> str:
         """Return the insert statement, which also generates ``wal_bytes`` of extra WAL if that parameter is set.
 
         The extra WAL is a logical decoding message, so that the table stays small.

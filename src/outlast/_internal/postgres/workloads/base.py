@@ -49,8 +49,10 @@ class SqlWorkload(Workload):
     It returns one sorted bigint column without nulls.
     """
     names_timelines: ClassVar[bool] = True
-    _uses_libpq = True
-    _worker_imports: ClassVar[tuple[str, ...]] = (__name__, "outlast._internal.postgres.clients.sql_worker")
+    compares_all_tables: ClassVar[bool] = False
+    """Whether the replicas are compared by every table in the database, instead of by ``tables``."""
+    uses_libpq = True
+    worker_imports: ClassVar[tuple[str, ...]] = (__name__, "outlast._internal.postgres.clients.sql_worker")
 
     @property
     def is_read_back(self) -> bool:
@@ -64,7 +66,7 @@ class SqlWorkload(Workload):
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, Any]) -> None:
         """Raise UnavailableError if the workload cannot run on a PostgreSQL cluster with this spec."""
 
-    def _ignores_level(self) -> bool:
+    def ignores_isolation_level(self) -> bool:
         return bool(self.statement) or self.is_kit
 
     def check_settings(self, spec: WorkloadSpec) -> None:
@@ -100,7 +102,7 @@ class SqlWorkload(Workload):
 
         return await sql_configs(self, context, spec, base)
 
-    async def _with_connection_probe(
+    async def with_connection_probe(
         self, context: LoadContext, spec: WorkloadSpec, writers: Sequence[WorkerConfig]
     ) -> WorkerConfig:
         """Return the first writer's configuration, changed so that its worker also tests new connections.

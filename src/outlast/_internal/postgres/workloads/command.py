@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.drill.workloads.parameters import Parameter
+from outlast._internal.lab.interfaces.hooks import HasStatedDsn
 from outlast._internal.postgres.application.settings import COMMAND
 from outlast._internal.postgres.application.workload import ApplicationWorkload
 from outlast._internal.results.history.op import Outcome
@@ -33,7 +34,7 @@ class CommandWorkload(ApplicationWorkload):
     """The workload that runs the user's own program."""
 
     name: ClassVar[str] = "command"
-    _example = "{argv: [python3, app.py]}"
+    example_settings = "{argv: [python3, app.py]}"
     parameters: ClassVar[tuple[Parameter, ...]] = COMMAND
     takes_clients: ClassVar[bool] = False
     unjudged_limits: ClassVar[tuple[str, ...]] = ()
@@ -82,9 +83,8 @@ class CommandWorkload(ApplicationWorkload):
         given = conninfo_to_dict(dsn)
         given.pop("tcp_user_timeout", None)
         if "connect" not in spec.timeouts:
-            given["connect_timeout"] = conninfo_to_dict(getattr(cluster, "_stated_dsn", "")).get(
-                "connect_timeout"
-            )
+            client_dsn = cluster.stated_client_dsn if isinstance(cluster, HasStatedDsn) else ""
+            given["connect_timeout"] = conninfo_to_dict(client_dsn).get("connect_timeout")
         return make_conninfo("", **given)
 
     def heard(self, line: str) -> Outcome | None:

@@ -47,7 +47,7 @@ class HealthcareWorkload(SqlWorkload):
     """Writes ``appointments`` and ``audit_log`` together and reads ``patients``."""
 
     name: ClassVar[str] = "healthcare"
-    _example_cluster = "{dataset: healthcare}"
+    example_cluster = "{dataset: healthcare}"
     tables: ClassVar[tuple[str, ...]] = ("audit_log", "appointments")
     setup: ClassVar[tuple[str, ...]] = (
         f"DELETE FROM audit_log WHERE action = '{ACTION}'",

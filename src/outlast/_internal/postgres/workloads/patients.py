@@ -35,7 +35,7 @@ class PatientsWorkload(SqlWorkload):
     """
 
     name: ClassVar[str] = "patients"
-    _about = "inserts one patient at a time into the healthcare dataset."
+    catalog_description = "inserts one patient at a time into the healthcare dataset."
     tables: ClassVar[tuple[str, ...]] = ("patients",)
     setup: ClassVar[tuple[str, ...]] = _SETUP
     statement: ClassVar[str] = (
@@ -57,7 +57,7 @@ class PatientsReadWorkload(SqlWorkload):
     """Reads every column of the patients whose last name starts with S. An operation's value is its number."""
 
     name: ClassVar[str] = "patients-read"
-    _about = "searches the healthcare dataset for patients by the start of their last name."
+    catalog_description = "searches the healthcare dataset for patients by the start of their last name."
     tables: ClassVar[tuple[str, ...]] = ("patients",)
     setup: ClassVar[tuple[str, ...]] = _SETUP
     statement: ClassVar[str] = (

@@ -98,8 +98,8 @@ class PgbenchWorkload(ApplicationWorkload):
                 hint="use the append workload for lower rates",
             )
 
-    def _check_program(self, specs: Sequence[WorkloadSpec]) -> None:
-        ApplicationWorkload._check_program(self, specs)
+    def check_program(self, specs: Sequence[WorkloadSpec]) -> None:
+        ApplicationWorkload.check_program(self, specs)
         given = {workload.name: workload.params for workload in specs}
         if _scripts(self._settings(given[self.name])) and "command" in given:
             raise ConfigError(

@@ -24,7 +24,7 @@ _LIBPQ_CONNECT_LEAST_S: Final = 2
 class ProgramWorkload(SqlWorkload):
     """Runs a program with the connection settings in its environment, and records what its output reports."""
 
-    _uses_libpq = False
+    uses_libpq = False
     worker_module: ClassVar[str] = "outlast._internal.postgres.clients.own_program"
     names_timelines: ClassVar[bool] = False
     restarts: ClassVar[bool] = False
@@ -97,7 +97,7 @@ class ProgramWorkload(SqlWorkload):
         argv, folder = stage_program(written, Path.cwd(), context.host.folder / f"{spec.name}-files")
         return [replace(connected(context, spec, base), clients=CLIENTS, argv=argv, folder=str(folder))]
 
-    def _ignores_level(self) -> bool:
+    def ignores_isolation_level(self) -> bool:
         return True
 
     def worker(self, config: WorkerConfig) -> Worker:

@@ -190,7 +190,7 @@ class CheckDefinition:
     symptom: SymptomKind | None = None
     after_mistake: str = ""
     extra: str = ""
-    _only_with: tuple[str, ...] = ()
+    only_with: tuple[str, ...] = ()
     """If this is not empty, the check runs only if the drill sets at least one of these workload parameters."""
 
     @property

@@ -62,7 +62,7 @@ def cell_columns(cell: CampaignCell) -> list[str]:
     }
     notes = [f"{count} {what}" for what, count in remarks.items() if count]
     notes += ["fast-forward"] if cell.fast_forward else []
-    notes += [f"last run: {cell._last_error}"] if cell._last_error else []
+    notes += [f"last run: {cell.last_error}"] if cell.last_error else []
     spread = ["", "", ""]
     if outage is not None:
         halves, most = outage.quantiles["p50"], outage.quantiles["p90"]

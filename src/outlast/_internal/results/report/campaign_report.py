@@ -117,7 +117,7 @@ class CampaignCell:
         skipped: Why the drill cannot run with these settings, or "" if it can.
         reused: The number of runs on a reused lab.
         fast_forward: Whether any run was fast-forwarded, which skips the wait for the cluster to detect a failure.
-        _last_error: The error that ended the last run, or "".
+        last_error: The error that ended the last run, or "".
     """
 
     settings: str
@@ -130,7 +130,7 @@ class CampaignCell:
     failures: tuple[FailureGroup, ...]
     reused: int = 0
     fast_forward: bool = False
-    _last_error: str = ""
+    last_error: str = ""
 
     @property
     def rate(self) -> float | None:
@@ -284,7 +284,7 @@ def _cell(settings: str, runs: Sequence[CampaignRun]) -> CampaignCell:
         repeated=sum(run.tries > 1 for run in made),
         reused=sum(run.on_reused_lab for run in made),
         fast_forward=any(run.fast_forward for run in made),
-        _last_error=_error_of(made[-1]) if made else "",
+        last_error=_error_of(made[-1]) if made else "",
         skipped=next((run.reason for run in runs if run.verdict == SKIPPED), ""),
         outage_s=_spread(outages) if outages else None,
         failures=tuple(

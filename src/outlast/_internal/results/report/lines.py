@@ -44,7 +44,7 @@ class Lines:
         self.width = min(console.width, WIDTH_MAX) if console.is_terminal else sys.maxsize
 
     @property
-    def _height(self) -> int:
+    def height(self) -> int:
         return sum(segment.text == "\n" for segment in self._segments)
 
     def line(self, *spans: Span) -> None:
@@ -85,7 +85,7 @@ class Lines:
         for row in others:
             self.line((row, ""))
 
-    def _advice(self, label: str, advice: str) -> None:
+    def add_advice(self, label: str, advice: str) -> None:
         """Add advice after a label. Code in the advice is neither indented nor wrapped, so that it can be pasted."""
         for is_code, text in advice_parts(advice):
             if is_code:

@@ -218,7 +218,7 @@ def _explanations(out: Lines, summary: RunSummary) -> None:
 
 def _suggest(out: Lines, suggestions: Sequence[Suggestion]) -> None:
     for suggestion in suggestions[:1]:
-        out._advice("Suggestion", suggestion.advice)
+        out.add_advice("Suggestion", suggestion.advice)
         out.field("Risk", suggestion.risk)
         out.field("Cost", suggestion.cost)
         out.command("Try it", suggestion.command)

@@ -23,7 +23,7 @@ class LogChurnWorkload(RoutedWorkload):
     """Short-lived clients on a topic with one partition."""
 
     name: ClassVar[str] = "log-churn"
-    _example_cluster = "raftlog"
+    example_cluster = "raftlog"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
         small_int("kib", 24, "message size, in KiB"),
@@ -32,7 +32,7 @@ class LogChurnWorkload(RoutedWorkload):
     )
     checkers: ClassVar[tuple[str, ...]] = ("command_outage",)
 
-    def _ignores_level(self) -> bool:
+    def ignores_isolation_level(self) -> bool:
         return True
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:

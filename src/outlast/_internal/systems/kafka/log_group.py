@@ -31,7 +31,7 @@ class LogGroupWorkload(RoutedWorkload):
     """Appends unique numbers and consumes them in a group."""
 
     name: ClassVar[str] = "log-group"
-    _example_cluster = "raftlog"
+    example_cluster = "raftlog"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
         small_int("members", 5, "number of clients that are members of the consumer group"),
@@ -41,7 +41,7 @@ class LogGroupWorkload(RoutedWorkload):
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_order", "group_reads", "outage")
     read_function: ClassVar[str] = TAKE
 
-    def _ignores_level(self) -> bool:
+    def ignores_isolation_level(self) -> bool:
         return True
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:

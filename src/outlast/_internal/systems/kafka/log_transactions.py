@@ -40,7 +40,7 @@ class LogTransactionsWorkload(RoutedWorkload):
     """Transactions over the partitions of one topic."""
 
     name: ClassVar[str] = "log-transactions"
-    _example_cluster = "raftlog"
+    example_cluster = "raftlog"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
         small_int("partitions", 4, "number of partitions to write to", minimum=1),
@@ -48,7 +48,7 @@ class LogTransactionsWorkload(RoutedWorkload):
     )
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_transactions", "outage")
 
-    def _ignores_level(self) -> bool:
+    def ignores_isolation_level(self) -> bool:
         return True
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:

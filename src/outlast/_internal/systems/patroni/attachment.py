@@ -122,7 +122,7 @@ class PatroniAttachment(SwitchoverAttachment):
                 raise
             await self.ask(f"http://{place}", found)
 
-    async def _may_overwrite_leader_key(self, access: ManagerAccess) -> bool:
+    async def may_overwrite_leader_key(self, access: ManagerAccess) -> bool:
         """Return True unless every node reports Patroni 3.0.3 or later.
 
         Earlier releases overwrite the key only with etcd3, but the API does not name the DCS.

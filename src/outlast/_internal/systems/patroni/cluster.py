@@ -264,7 +264,7 @@ class PatroniCluster(PatroniServers):
             await host.put(f"data/{OLD_DATA}", b"")
 
         body = {"force": True, "from_leader": True}
-        refused = partial(self._refusal, node, "POST", "/reinitialize", body, ASK_TIMEOUT_S)
+        refused = partial(self.refusal, node, "POST", "/reinitialize", body, ASK_TIMEOUT_S)
         await wait_for_with_logs(
             refused, REST_TIMEOUT_S, f"Patroni on {node} to accept the reinitialize request", self, [node]
         )

@@ -97,14 +97,14 @@ class PatroniFailures(FailureCatalog):
         """Return retry_timeout: a primary that cannot reach the DCS for that long may demote itself."""
         return self.timing.retry_timeout
 
-    def _supports(self, name: str) -> bool:
+    def supports(self, name: str) -> bool:
         return True
 
-    def _cuts_standby_link(self) -> bool:
+    def cuts_standby_link(self) -> bool:
         return self.mode.waits and not self.mode.is_quorum and self.mode.standbys > self.mode.count
 
     @cached_property
-    def _circumstances(self) -> Circumstances:
+    def circumstances(self) -> Circumstances:
         members = tuple(member.name for member in sites(self.spec)[0].dcs)
         stated = stated_circumstances(self.spec, self.mode.parameters)
         return replace(stated, other_hosts=members, lease_s=self.timing.ttl)
@@ -238,7 +238,7 @@ class PatroniFailures(FailureCatalog):
         nodes = [node.name for node in (*self.standbys, self.spec.primary())]
         steps = [step("stop_all_start_all", name, START_S, dcs=False) for name in members]
         steps += [step("stop_all_start_all", name, BRIEF_S, dcs=False) for name in nodes]
-        return self._in_turn("rolling-reboot", "Each host is shut down and started again in turn", steps)
+        return self.in_turn("rolling-reboot", "Each host is shut down and started again in turn", steps)
 
     def pitfalls(self) -> Iterator[FailureMode]:
         """Yield the known pitfalls that apply to this cluster's settings."""
@@ -246,7 +246,7 @@ class PatroniFailures(FailureCatalog):
         is_only_candidate = self.mode.waits and not self.mode.is_quorum and self.mode.count == 1
         if is_only_candidate and len(self.standbys) > 1 and self.standby_delay_s() > self.failover_s:
             yield self.reader_blocks_promotion("sync-standby")
-        if self._cuts_standby_link():
+        if self.cuts_standby_link():
             # This is the planned length of the partition. The assessment keeps the partition longer if writes are
             # still blocked by then.
             stall_s = min(self.sender_timeout_s(), 2 * self.failover_s) + self.loop_s + BRIEF_S
@@ -256,7 +256,7 @@ class PatroniFailures(FailureCatalog):
                 self._at_worst_time(stall),
                 origin="weakness",
                 extra_outage_s=self.sender_timeout_s(),
-                _replaces="standby-link-cut",
+                replaces="standby-link-cut",
             )
         if int(str(dynamic_settings(self.spec)["maximum_lag_on_failover"])) < SMALL_LAG_BYTES:
             yield self._unconfirmed_wal()

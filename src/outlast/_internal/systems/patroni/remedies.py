@@ -135,7 +135,7 @@ class PatroniRemedies(RemedyCatalog):
             "Whenever pg_rewind fails, Patroni erases the data directory, so writes that exist only there are lost "
             "for good. Cloning the node again takes as long as a base backup.",
         )
-        yield replace(together(*rewind, clone), _erases_data=True)
+        yield replace(together(*rewind, clone), erases_data=True)
 
     def for_slow_recovery(self) -> Iterator[Remedy]:
         """Yield remedies for slow recovery, starting with failsafe mode if a fault disrupted access to the DCS."""

@@ -61,8 +61,8 @@ class Look:
 class PatroniServers(OperableServers):
     """PostgreSQL nodes under Patroni, with the etcd members that store the leader key."""
 
-    _config_files = (
-        *OperableServers._config_files,
+    config_file_patterns = (
+        *OperableServers.config_file_patterns,
         MEMBER_FILE,
         settings.NODE_CONF,
         "data/patroni.dynamic.json",
@@ -223,7 +223,7 @@ class PatroniServers(OperableServers):
         """Send a request to a node's REST API. Raises OSError if it does not respond."""
         return await self.api(node).request(method, path, body, timeout_s=timeout_s)
 
-    async def _refusal(self, node: str, method: str, path: str, body: object, timeout_s: float) -> str:
+    async def refusal(self, node: str, method: str, path: str, body: object, timeout_s: float) -> str:
         """Send a request to Patroni. Return why it failed, or "" if it succeeded."""
         try:
             answer = await self.rest(node, method, path, body, timeout_s=timeout_s)

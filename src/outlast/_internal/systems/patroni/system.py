@@ -109,7 +109,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
     failure_catalog = on_demand(".failures:PatroniFailures")
     remedy_catalog = on_demand(".remedies:PatroniRemedies")
     replication_mode = on_demand(".failures:replication_mode")
-    _deployed_cluster = on_demand(".deployed:DeployedPatroni")
+    deployed_cluster = on_demand(".deployed:DeployedPatroni")
     health_check = staticmethod(settings.health_check)
 
     def __init__(self, timeouts: PatroniTimeouts = TIMEOUTS) -> None:
@@ -130,7 +130,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         defaults["patroni", "postgresql", "use_pg_rewind"] = (False, "Patroni's default")
         return defaults
 
-    def _loop_query(self, spec: ClusterSpec) -> str:
+    def manager_loop_query(self, spec: ClusterSpec) -> str:
         # The result of this query is the time at which Patroni's last HA cycle began. In older Patroni releases,
         # health checks share the HA loop's connection. A health check's query does not mark the start of a cycle, so
         # the CASE excludes that query.
@@ -246,7 +246,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
     async def _start_leader(self, cluster: PatroniCluster, node: str) -> None:
         await cluster.start_patroni(node)
         await wait_for_with_logs(
-            lambda: cluster._refusal(node, "GET", "/leader", None, 2.0),
+            lambda: cluster.refusal(node, "GET", "/leader", None, 2.0),
             self._timeouts.primary_s,
             f"Patroni on {node} to become the leader",
             cluster,
@@ -378,7 +378,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
             applies its initial settings.
             """
             await etcd.check_quota(cluster.lab, cluster.spec)
-            return await cluster._refusal(leader.name, "PATCH", "/config", wanted, 10.0)
+            return await cluster.refusal(leader.name, "PATCH", "/config", wanted, 10.0)
 
         await wait_for_with_logs(
             refused,

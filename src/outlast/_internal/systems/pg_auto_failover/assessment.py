@@ -49,8 +49,8 @@ class KeeperFailures(FailureCatalog):
         is_slower = settings.detection_s(self.spec) > pace["node_considered_unhealthy_timeout"] / 1000
         return max(1, is_slower * pace["health_check_period"] / 1000)
 
-    def _supports(self, name: str) -> bool:
-        return name in _FURTHER_FAILURES or super()._supports(name)
+    def supports(self, name: str) -> bool:
+        return name in _FURTHER_FAILURES or super().supports(name)
 
     def dangerous(self) -> Iterator[FailureMode]:
         """Yield a failover in which the preferred standby lags and must first fetch WAL from another standby.

@@ -31,15 +31,15 @@ STOP_TIMEOUT_S: Final = 60.0
 class PgAutoFailoverServers(OperableServers):
     """The servers of a pg_auto_failover cluster: the monitor, and the data nodes with their pg_autoctl processes."""
 
-    _config_files = (*OperableServers._config_files, "*.conf", "home/.config/**/pg_autoctl.cfg")
+    config_file_patterns = (*OperableServers.config_file_patterns, "*.conf", "home/.config/**/pg_autoctl.cfg")
 
     def __init__(self, lab: Lab, spec: ClusterSpec, credentials: Credentials) -> None:
         super().__init__(lab, spec, credentials)
         self.model: OutageModel = settings.outage_model(spec)
         self.monitor = Monitor(lab, spec, credentials)
-        self._may_restart: set[str] = set()
+        self.may_restart: set[str] = set()
         """The nodes whose pg_autoctl is restarted once if it exits while the cluster is being deployed."""
-        self._joining = contextlib.ExitStack()
+        self.joining = contextlib.ExitStack()
 
     # status
 

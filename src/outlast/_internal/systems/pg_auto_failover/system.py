@@ -81,7 +81,7 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         keys = ("health_check_period", "node_considered_unhealthy_timeout", "primary_demote_timeout")
         return {("pg_auto_failover", key): f"{settings.pace(spec)[key] / 1000:g} s" for key in keys}
 
-    def _unrepaired(self, spec: ClusterSpec) -> ClusterSpec:
+    def spec_without_workarounds(self, spec: ClusterSpec) -> ClusterSpec:
         # imported here because only assessments need it
         from outlast._internal.postgres.remedies import with_settings
 
@@ -167,7 +167,7 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
             cluster,
             [spec.primary().name],
         )
-        cluster._joining.close()
+        cluster.joining.close()
         host = cluster.lab.hosts[monitor]
         await host.put(settings.MONITOR_CONF, settings.monitor_conf(spec).encode())
         await host.signal(signal.SIGHUP, pids=await postmaster_pids(host, host.folder / "data"))
@@ -215,8 +215,8 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
 
     async def _register(self, cluster: PgAutoFailoverCluster, name: str) -> None:
         await self._create(cluster, name)
-        cluster._joining.enter_context(exit_watch.restartable(cluster.lab.hosts[name], keeper.PROCESS))
-        cluster._may_restart.add(name)
+        cluster.joining.enter_context(exit_watch.restartable(cluster.lab.hosts[name], keeper.PROCESS))
+        cluster.may_restart.add(name)
 
     async def _create(self, cluster: PgAutoFailoverCluster, name: str) -> None:
         node = next(node for node in cluster.spec.nodes if node.name == name)
@@ -229,11 +229,11 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         This is needed because ``pg_autoctl create --run`` of version 2.0 exits if its first connection to the
         monitor times out.
         """
-        for name in sorted(cluster._may_restart):
+        for name in sorted(cluster.may_restart):
             if await cluster.process_ids(name, keeper.PROCESS) or (rows := await cluster.rows()) is None:
                 continue
             progress(f"pg_autoctl on {name} exited while joining the cluster; restarting it")
-            cluster._may_restart.remove(name)
+            cluster.may_restart.remove(name)
             if any(row.name == name for row in rows):
                 await cluster.start_node(name)
             else:

@@ -48,13 +48,13 @@ class PgpoolFailures(FailureCatalog):
         """
         return settings.pace(self.spec).period_s
 
-    def _supports(self, name: str) -> bool:
+    def supports(self, name: str) -> bool:
         """Return whether the named failure mode can be tested on Pgpool-II.
 
         Failures in which several nodes are lost in turn are not supported. Outlast's simulated operator, rather than
         Pgpool-II, would decide which node restarts as the primary.
         """
-        return name in ("disk-full", "standby-link-cut", "network-flaps") or super()._supports(name)
+        return name in ("disk-full", "standby-link-cut", "network-flaps") or super().supports(name)
 
     def partition_heal(self) -> float | str:
         """Return how many seconds a partition of the primary lasts: the failover time plus ``LEASE_S``.

@@ -44,8 +44,8 @@ class BalancedServers(ReplicationCluster):
     synchronous standbys.
     """
 
-    _config_files = (
-        *ReplicationCluster._config_files,
+    config_file_patterns = (
+        *ReplicationCluster.config_file_patterns,
         settings.CONF,
         settings.HBA,
         settings.COMMAND,

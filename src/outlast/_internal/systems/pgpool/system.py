@@ -60,7 +60,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
     rendered_programs = on_demand(".defaults:rendered")
     failure_catalog = on_demand(".assessment:PgpoolFailures")
     remedy_catalog = on_demand(".assessment:PgpoolRemedies")
-    _deployed_cluster = on_demand(".deployed:DeployedPgpool")
+    deployed_cluster = on_demand(".deployed:DeployedPgpool")
     config_files = on_demand(".export:config_files")
     config_coverage = on_demand(".export:config_coverage")
     compose = on_demand(".compose:EXPORT")

@@ -33,7 +33,7 @@ class RaftlogCluster(ConsensusCluster):
     The reported leader and term are those of shard 0. A log position is the sum of the indexes of all shards.
     """
 
-    _config_files = (settings.CONFIG,)
+    config_file_patterns = (settings.CONFIG,)
     process: ClassVar[str] = settings.PROCESS
     port: ClassVar[int] = settings.KAFKA_PORT
 

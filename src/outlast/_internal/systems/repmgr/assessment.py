@@ -42,15 +42,15 @@ class RepmgrFailures(pg.FailureCatalog):
         """Return how often repmgrd checks the primary."""
         return settings.timing(self.spec)["monitor_interval_secs"]
 
-    def _supports(self, name: str) -> bool:
+    def supports(self, name: str) -> bool:
         """Return whether the named optional failure is tested on repmgr.
 
         Scenarios in which several nodes fail one after another are left out, because they would not test repmgr.
         Outlast's stand-in for a human operator would decide which node starts as the primary.
         """
-        return name in ("disk-full", "standby-link-cut", "network-flaps") or super()._supports(name)
+        return name in ("disk-full", "standby-link-cut", "network-flaps") or super().supports(name)
 
-    def _cuts_standby_link(self) -> bool:
+    def cuts_standby_link(self) -> bool:
         return len(self.standbys) == 1
 
     def _fence_delay_s(self) -> float:

@@ -52,7 +52,7 @@ class RepmgrStatus:
 class RepmgrCluster(pg.OperableServers):
     """A repmgr cluster, with or without a repmgr witness server."""
 
-    _config_files = (*pg.OperableServers._config_files, "*.conf")
+    config_file_patterns = (*pg.OperableServers.config_file_patterns, "*.conf")
 
     @property
     def model(self) -> sdk.OutageModel:

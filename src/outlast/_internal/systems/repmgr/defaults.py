@@ -54,6 +54,6 @@ def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
         *(options if "conninfo" in section.REPMGR.of(spec) else ()),
     }
     return [
-        RenderedSettings(REPMGR, settings._repmgr_conf(spec, spec.primary()) | options, stated),
-        pg.rendered_node(spec, settings._server_conf(spec, spec.primary()), major),
+        RenderedSettings(REPMGR, settings.render_repmgr_conf(spec, spec.primary()) | options, stated),
+        pg.rendered_node(spec, settings.render_server_conf(spec, spec.primary()), major),
     ]

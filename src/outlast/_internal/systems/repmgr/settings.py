@@ -259,14 +259,14 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
 
 def files(spec: ClusterSpec, member: Member) -> dict[str, bytes]:
     """Return a member's configuration files, by path relative to its host's directory."""
-    contents = {CONF: _repmgr_conf(spec, member), SERVER_CONF: _server_conf(spec, member)}
+    contents = {CONF: render_repmgr_conf(spec, member), SERVER_CONF: _server_conf(spec, member)}
     return {
         path: "".join(f"{name} = {pg.quote(value)}\n" for name, value in values.items()).encode()
         for path, values in contents.items()
     }
 
 
-def _repmgr_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
+def render_repmgr_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
     install = find(spec.version, pg.postgres_origin(spec))
     repmgr = f"{install.program('repmgr')} -f {HOME}/{CONF}"
     # Put the witness server in the primary's ``location``. repmgr promotes a standby in another location only if
@@ -289,7 +289,7 @@ def _repmgr_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
     }
 
 
-def _server_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
+def render_server_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
     parameters = {**(_FAST_SERVERS if spec.profile == "fast" else {}), **pg.server_parameters(spec)}
     libraries = filter(None, ("repmgr", parameters.get("shared_preload_libraries")))
     parameters |= {"shared_preload_libraries": ",".join(libraries), pg.NODE_SETTING: member.name}

@@ -35,7 +35,7 @@ class RepmgrSystem(pg.PostgresSystem[RepmgrCluster]):
     failure_catalog = sdk.on_demand(".assessment:RepmgrFailures")
     remedy_catalog = sdk.on_demand(".assessment:RepmgrRemedies")
     replication_mode = sdk.on_demand(".assessment:replication_mode")
-    _deployed_cluster = sdk.on_demand(".deployed:DeployedRepmgr")
+    deployed_cluster = sdk.on_demand(".deployed:DeployedRepmgr")
 
     def timing_settings(self, spec: sdk.ClusterSpec) -> Mapping[tuple[str, ...], str]:
         """Return how often repmgrd checks the primary, and how it retries."""

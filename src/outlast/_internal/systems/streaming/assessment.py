@@ -15,13 +15,13 @@ from outlast._internal.results.history.assessment import FindingKind, UntestedIt
 class StreamingFailures(FailureCatalog):
     """The failures to test on a cluster without a manager. Recovery times depend on the simulated operator."""
 
-    def _supports(self, name: str) -> bool:
+    def supports(self, name: str) -> bool:
         """Return whether the named failure is tested.
 
         Exhausted connections are not tested, because only a real operator can decide whether they justify a
         failover.
         """
-        return name != "connections-exhausted" and super()._supports(name)
+        return name != "connections-exhausted" and super().supports(name)
 
     def failures(self) -> Iterator[FailureMode]:
         """Yield the standard failures, each marked as assuming that an operator performs the recovery."""

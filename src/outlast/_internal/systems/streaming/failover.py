@@ -197,7 +197,7 @@ async def _received(cluster: ReplicationCluster, name: str) -> Held | None:
     if not cluster.lab.hosts[name].is_on:
         return None
     try:
-        rows = await cluster._query(name, _RECEIVED, scaled(LOOK_TIMEOUT_S))
+        rows = await cluster.query_node(name, _RECEIVED, scaled(LOOK_TIMEOUT_S))
     except (psycopg.Error, OSError, TimeoutError):
         return None
     return Held(int(rows[0][1]), parse_lsn(rows[0][0])) if rows else None

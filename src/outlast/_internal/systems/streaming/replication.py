@@ -223,7 +223,7 @@ class ReplicationCluster(OperableServers):
 
         async def unmet() -> str:
             try:
-                ((names,),) = await self._query(record.primary, "SHOW synchronous_standby_names")
+                ((names,),) = await self.query_node(record.primary, "SHOW synchronous_standby_names")
             except (psycopg.Error, OSError, TimeoutError) as error:
                 return str(error)
             return "" if names == setting else f"the current value is {names!r}"

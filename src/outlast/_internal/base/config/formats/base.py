@@ -39,10 +39,10 @@ class ReadError(Exception):
 class UnrenderedError(ConfigError):
     """The file is an unrendered template: it contains a placeholder instead of a value."""
 
-    _has_own_kind = False
+    has_own_kind = False
 
 
 class UnknownFormatError(ConfigError):
     """No importer recognises a file."""
 
-    _has_own_kind = False
+    has_own_kind = False

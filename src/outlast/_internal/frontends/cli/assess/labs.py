@@ -79,8 +79,8 @@ async def assess_in_labs(
         changes=subject.changes,
         started_ns=started_ns,
         review=review,
-        _selection=FailureSelection(only=options.only, accepted=options.accept, skipped=options.skip),
-        _may_run_over=not is_budget_stated(),
+        selection=FailureSelection(only=options.only, accepted=options.accept, skipped=options.skip),
+        may_run_over=not is_budget_stated(),
     )
     return await run_in_labs(request, options)
 
@@ -88,9 +88,9 @@ async def assess_in_labs(
 async def run_in_labs(request: AssessmentRequest, options: AssessOptions) -> int:
     """Run an assessment, or only plan it, and print the result. Return the exit status."""
     progress, is_local = AssessProgress(), options.executor == LOCAL
-    request = replace(request, _on_verdict=partial(progress.show_verdict, as_json=options.as_json))
+    request = replace(request, on_verdict=partial(progress.show_verdict, as_json=options.as_json))
     if options.dry_run:
-        return show_plan(Assessor(request, progress)._plan(), as_json=options.as_json)
+        return show_plan(Assessor(request, progress).plan(), as_json=options.as_json)
     if is_local:
         request = await with_programs(request, progress)
     where = local_labs(request.spec, options.jobs) if is_local else executors(options.executor, options.jobs)

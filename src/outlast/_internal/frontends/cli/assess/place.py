@@ -69,7 +69,7 @@ async def assess_at_place(
     try:
         async with _opened(sources, options, wanted) as place:
             request = _request(place, options, objectives, progress)
-            plan = place.remaining(Assessor(request, progress)._plan())
+            plan = place.remaining(Assessor(request, progress).plan())
             for warning in place.subject.warnings:
                 warn(warning)
             if options.dry_run:
@@ -174,9 +174,9 @@ def _request(
         sources=place.subject.sources,
         warnings=place.subject.warnings,
         changes=place.subject.changes,
-        _selection=FailureSelection(only=options.only, accepted=options.accept),
-        _on_verdict=partial(progress.show_verdict, as_json=options.as_json),
-        _place=place,
+        selection=FailureSelection(only=options.only, accepted=options.accept),
+        on_verdict=partial(progress.show_verdict, as_json=options.as_json),
+        place=place,
     )
 
 

@@ -70,9 +70,9 @@ async def assess_program(
         sources=sources,
         started_ns=started_ns,
         review=(),
-        _selection=FailureSelection(only=options.only, accepted=options.accept),
-        _may_run_over=not is_budget_stated(),
-        _program=AssessedProgram(
+        selection=FailureSelection(only=options.only, accepted=options.accept),
+        may_run_over=not is_budget_stated(),
+        program=AssessedProgram(
             redacted_command(program), tuple(catalog.failures()), tuple(catalog.untested())
         ),
     )

@@ -55,7 +55,7 @@ class AssessProgress:
 
         async def refresh(live: Live) -> None:
             while True:
-                live.update(drawn(assessor._headline(), assessor._statuses(labs), ERR.height), refresh=True)
+                live.update(drawn(assessor.headline(), assessor.statuses(labs), ERR.height), refresh=True)
                 await asyncio.sleep(_REFRESH_S)
 
         with Live(console=ERR, auto_refresh=False, transient=True, redirect_stdout=False) as live:

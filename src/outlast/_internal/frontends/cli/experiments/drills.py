@@ -339,17 +339,17 @@ async def _run(
     planned: PlannedDrill, spec: ClusterSpec, request: RunRequest, progress: Reporter
 ) -> RunResult:
     drill, kept = planned.drill, KEPT_LAB.get()
-    is_private = (kept is None or kept._is_private) and not request.keep and request.lab is None
+    is_private = (kept is None or kept.is_private) and not request.keep and request.lab is None
     # A service may be a client of the database, and then Outlast is not the only client. The exceptions are a
     # pg_auto_failover monitor and a repmgr witness, which are PostgreSQL servers themselves.
     is_private &= all(service.kind in ("monitor", "witness") for service in spec.services)
-    ONLY_OWN_CLIENTS.set(is_private and all(WORKLOADS[name]._uses_libpq for name in drill.workload))
+    ONLY_OWN_CLIENTS.set(is_private and all(WORKLOADS[name].uses_libpq for name in drill.workload))
     programs = [
         (kind, workload)
         for workload in drill.workloads()
         if isinstance(kind := WORKLOADS[workload.name], RunsProgram)
     ]
-    PROGRAM_PATHS.set(tuple(path for kind, workload in programs for path in kind._program_paths(workload)))
+    PROGRAM_PATHS.set(tuple(path for kind, workload in programs for path in kind.program_paths(workload)))
     lab = request.cluster(spec, drill.name) if kept is None else kept.for_drill(drill, spec, request.say)
     async with lab as cluster:
         prepared = prepare_drill(planned, cluster)

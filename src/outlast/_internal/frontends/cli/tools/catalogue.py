@@ -37,9 +37,14 @@ def first_sentence(text: str) -> str:
 def workload_about(workload: Workload) -> str:
     """Return a one-paragraph description of a workload.
 
-    It comes from the workload's ``_about`` if set, else from its module's docstring, else from its class's
+    It comes from the workload's ``catalog_description`` if set, else from its module's docstring, else from its class's
     docstring.
     """
-    text = workload._about or inspect.getdoc(inspect.getmodule(workload)) or type(workload).__doc__ or ""
+    text = (
+        workload.catalog_description
+        or inspect.getdoc(inspect.getmodule(workload))
+        or type(workload).__doc__
+        or ""
+    )
     paragraph = " ".join(text.split("\n\n")[0].replace("``", "").split())
     return paragraph.removeprefix(f"Workload {workload.name}: ")

@@ -164,7 +164,7 @@ def describe_preset(name: str) -> Description:
 def describe_workload(name: str) -> Description:
     """Describe a workload with its parameters."""
     workload = WORKLOADS[name]
-    cluster = workload._example_cluster and f"cluster: {workload._example_cluster}\n"
+    cluster = workload.example_cluster and f"cluster: {workload.example_cluster}\n"
     return {
         "name": name,
         "about": workload_about(workload),
@@ -173,7 +173,7 @@ def describe_workload(name: str) -> Description:
             for each in workload.parameters
         ],
         "checkers": list(workload.checkers),
-        "step": f"{cluster}workload: {{{name}: {workload._example}}}",
+        "step": f"{cluster}workload: {{{name}: {workload.example_settings}}}",
     }
 
 

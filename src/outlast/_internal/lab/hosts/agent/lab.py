@@ -91,7 +91,7 @@ class AgentLab(ABC, Generic[H]):
     def is_running(self) -> bool:
         """Whether the agent process that controls the lab as a whole is running."""
 
-    def _read(self, saved: SavedLab, on: frozenset[str]) -> None:
+    def restore(self, saved: SavedLab, on: frozenset[str]) -> None:
         """Restore this object from the saved state. ``on`` holds the names of the hosts that are powered on."""
         for host in saved["hosts"]:
             name = host["name"]

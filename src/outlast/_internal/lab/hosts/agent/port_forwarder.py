@@ -46,7 +46,7 @@ class Gate:
         """Serve until killed."""
         # Forget the parent's event loop. asyncio normally detects a fork by a change of pid, but here the parent
         # and the child can both be process 1, each in its own pid namespace.
-        asyncio._set_running_loop(None)
+        asyncio._set_running_loop(None)  # noqa: SLF001 - asyncio has no public way
         asyncio.run(self._main())
         raise AssertionError("the port forwarder's event loop exited")
 

@@ -24,7 +24,7 @@ class NoRelayError(HostError):
         lacks_python: Whether the remote Python is too old or failed to start.
     """
 
-    _has_own_kind = False
+    has_own_kind = False
 
     def __init__(self, name: str, output: str) -> None:
         super().__init__(f"{name}: the relay did not start: {output}")

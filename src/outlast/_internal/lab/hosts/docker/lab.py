@@ -113,7 +113,7 @@ class DockerLab(AgentLab[DockerHost]):
         lab = cls.remains(folder)
         saved = saved_lab(folder)
         hosts = [host["name"] for host in saved["hosts"]]
-        lab._read(saved, frozenset(name for name in hosts if container.answers(folder / "hosts" / name)))
+        lab.restore(saved, frozenset(name for name in hosts if container.answers(folder / "hosts" / name)))
         return lab
 
     @classmethod

@@ -68,7 +68,7 @@ class NetnsHost(AgentHost):
             await ask(self.lab_folder / INIT_SOCKET, {"op": "host_off", "name": self.name})
         self._is_on = False
 
-    async def _preload(self, modules: Sequence[str]) -> None:
+    async def preload(self, modules: Sequence[str]) -> None:
         """Import modules in the host's init process, so that Python functions started later inherit the imports."""
         await ask(self.folder / INIT_SOCKET, {"op": "preload", "modules": list(modules)})
 

@@ -117,7 +117,7 @@ class NetnsLab(AgentLab[NetnsHost]):
         """
         saved = saved_lab(folder)
         lab = cls(folder, ipaddress.IPv4Network(saved["subnet"]))
-        lab._read(saved, _hosts_on(folder))
+        lab.restore(saved, _hosts_on(folder))
         return lab
 
     @classmethod

@@ -14,7 +14,7 @@ _PROXIES: Final = {"haproxy": "HAProxy", "pgpool": "Pgpool-II", "pgbouncer": "Pg
 def layout_of(facts: StackFacts) -> dict[str, str]:
     """Return the cluster manager's name for each host, and the clients' entry point if there is exactly one.
 
-    The keys are ``member.HOST``, ``entry.host`` and ``entry.program``, as ``System._layout`` specifies.
+    The keys are ``member.HOST``, ``entry.host`` and ``entry.program``, as ``System.describe_hosts`` specifies.
     """
     layout = {f"member.{name}": host["member"] for name, host in facts["hosts"].items()}
     if entry := _lone_entry(facts):

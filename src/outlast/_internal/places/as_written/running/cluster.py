@@ -62,22 +62,22 @@ class StackCluster(HostControl, FeaturedServers):
     waits = staticmethod(waits)
     _prepares_probes = True
     _may_switch_wal = True
-    _config_files = ("files/*",)
-    _before_fault = returning_services.note_running
-    _awaits_operator = rejoin.awaits_operator
+    config_file_patterns = ("files/*",)
+    note_running_services = returning_services.note_running
+    awaits_operator = rejoin.awaits_operator
     _is_replaced_primary = rejoin.is_replaced_primary
 
     def __init__(self, lab: Lab, spec: ClusterSpec) -> None:
         super().__init__(lab, spec)
         self.credentials = credentials.load(lab.folder)
         self.model = OutageModel(self.facts["outage_s"], self.facts["outage"])
-        self._failback_s = self.facts["failback_s"]
-        self._run_notes: Mapping[str, JSON] = {
+        self.failback_s = self.facts["failback_s"]
+        self.run_notes: Mapping[str, JSON] = {
             LOG_RULES: self.facts["manager"],
             LAB_GAP: self.facts["gap"],
             RULE_SETTINGS: dict(self.facts["settings"]),
         }
-        self._stated_dsn = self.facts["entry"]
+        self.stated_client_dsn = self.facts["entry"]
         self._ways: dict[str, tuple[str, int]] = {}
         self._recordings: Path | None = None
 
@@ -149,7 +149,7 @@ class StackCluster(HostControl, FeaturedServers):
         ]
         return [*((str(path.parent), port) for path in sockets), ("127.0.0.1", self.lab.published[node].port)]
 
-    def _local_path(self, node: str, path: Path) -> Path:
+    def path_on_this_machine(self, node: str, path: Path) -> Path:
         """Translate a path on a node into a path on this machine. Symlinks are resolved within the node's root."""
         root, inside = hosts.root_of(self.lab, node), Path("/")
         parts, links = list(path.parts), 0
@@ -169,7 +169,7 @@ class StackCluster(HostControl, FeaturedServers):
         """Probe a server, and return its state or the error that prevented the probe."""
         unseen = ServerSighting(node.address, self.facts["hosts"][node.name]["port"], None, name=node.name)
         try:
-            seen = await self._probe(
+            seen = await self.probe_node(
                 node.name,
                 lambda connection: views.within(connection, brief_survey(connection), scaled(PROBE_S)),
             )
@@ -200,7 +200,7 @@ class StackCluster(HostControl, FeaturedServers):
     async def started_at(self, node: str) -> str | None:
         """Return when a node's server started, or None if it does not answer."""
         with contextlib.suppress(psycopg.Error, OSError):
-            return str((await self._query(node, f"SELECT {SERVER_START}"))[0][0])
+            return str((await self.query_node(node, f"SELECT {SERVER_START}"))[0][0])
         return None
 
     async def restart(self, node: str) -> None:
@@ -272,7 +272,7 @@ class StackCluster(HostControl, FeaturedServers):
         async def uncopied() -> str:
             for node in copies["nodes"]:
                 try:
-                    rows = await self._query(node, "SELECT slot_name FROM pg_replication_slots")
+                    rows = await self.query_node(node, "SELECT slot_name FROM pg_replication_slots")
                 except (psycopg.Error, OSError) as error:
                     return one_line(error)
                 if not {name for (name,) in rows}.issuperset(copies["slots"]):
@@ -336,7 +336,7 @@ class StackCluster(HostControl, FeaturedServers):
             if self.shares_of(node).was_cut:
                 return ""  # a partition cut the host off from the archive, so failures are expected
             with contextlib.suppress(psycopg.Error, OSError):
-                return str((await self._query(node, archiver.STATE))[0][0])
+                return str((await self.query_node(node, archiver.STATE))[0][0])
             return ""
 
         names, secrets = [node.name for node in self.spec.nodes], self.credentials.passwords.values()

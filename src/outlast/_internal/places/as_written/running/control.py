@@ -114,7 +114,7 @@ class HostControl(ABC):
         """Return the ports on which the members of the DCS listen now."""
         return {int(port) for ports in (await self._ask_members("ports")).values() for port in ports.split()}
 
-    async def _expect_reset(self, host: str) -> bool:
+    async def expect_reset(self, host: str) -> bool:
         """Prepare the worst case for a watchdog reset of `host`. Return False if etcd's leader cannot be moved there.
 
         The host will stay off until the fault is healed. Otherwise it could reboot and end the outage early.

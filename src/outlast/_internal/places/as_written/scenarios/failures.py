@@ -102,27 +102,27 @@ class StackFailures(FailureCatalog):
         """
         return self._retry_s if self._has_patroni else 0
 
-    def _stall_range_s(self) -> tuple[float, float]:
-        return self._manager_catalog._stall_range_s()
+    def stall_range_s(self) -> tuple[float, float]:
+        return self._manager_catalog.stall_range_s()
 
-    def _supports(self, name: str) -> bool:
+    def supports(self, name: str) -> bool:
         if self._has_patroni:
             return True
         if name == STALE_NODE and self._facts["manager"] == "repmgr":
             # This drill needs a stale node to start by itself. Unless PostgreSQL starts at boot, an administrator
             # decides which node starts.
             return postgres_starts_at_boot(stack_of(self.spec))
-        if len(self._circumstances.vrrp_hosts) > 1 and name == "network-flaps":
+        if len(self.circumstances.vrrp_hosts) > 1 and name == "network-flaps":
             # With several keepalived hosts, this drill isolates one of them instead of the primary. That host may be
             # a standby, and without a DCS an isolated standby could promote itself.
             return False
-        return self._manager_catalog._supports(name.removeprefix("primary-"))
+        return self._manager_catalog.supports(name.removeprefix("primary-"))
 
-    def _cuts_standby_link(self) -> bool:
-        return self._manager_catalog._cuts_standby_link()
+    def cuts_standby_link(self) -> bool:
+        return self._manager_catalog.cuts_standby_link()
 
     @cached_property
-    def _circumstances(self) -> Circumstances:
+    def circumstances(self) -> Circumstances:
         return circumstances_of(self.spec)
 
     def partition_heal(self) -> float | str:

@@ -77,7 +77,7 @@ class ServiceFailures:
         if (service.program, fault) == ("keepalived", "process_kill"):
             # A killed keepalived leaves its virtual IP in place, so clients notice nothing until another host announces
             # the address. Keep keepalived down until that takeover has happened.
-            away_s += _TAKEOVER_ADVERTS * self._catalog._circumstances.advert_s
+            away_s += _TAKEOVER_ADVERTS * self._catalog.circumstances.advert_s
         # Clients can still be interrupted after the fault ends, so keep the drill running. A pooler may take DRAIN_S to
         # stop, and a restarted keepalived may take its virtual IP back.
         after_s = facts_of(self._spec)["failback_s"] if service.target == ENTRY_HOST else 0
@@ -167,7 +167,7 @@ class ServiceFailures:
         if away_s:
             which = "host without a database" if self._runbook_reason() else "host"
             steps = [step("host_shutdown", host, seconds) for host, seconds in away_s.items()]
-            yield self._catalog._in_turn("rolling-reboot", f"Each {which} is rebooted in turn", steps)
+            yield self._catalog.in_turn("rolling-reboot", f"Each {which} is rebooted in turn", steps)
 
     def _runbook_reason(self) -> str:
         """Return why a rebooted node rejoins only with an operator's help, or ""."""

@@ -156,8 +156,8 @@ def postgres_for(
         tls=uses_tls(stack),
         libraries=libraries,
         prefer=prefer,
-        _extensions=extensions,
-        _lacks=lambda build: len(lacking_features(stack, build)),
+        extensions=extensions,
+        count_lacking=lambda build: len(lacking_features(stack, build)),
     )
     given = {Path(path).stem for host in stack.hosts for path in host.matching("*.so")}
     if lacking := [name for name in libraries if not postgres.has_library(name) and name not in given]:

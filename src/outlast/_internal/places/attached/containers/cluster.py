@@ -48,8 +48,8 @@ class ScratchCluster(AttachedCluster):
         facts = self.containers.facts
         super().__init__(lab, replace(spec, sync=facts["sync"]), replace(attached, sync=facts["sync"]))
         self.credentials = credentials.load(lab.folder)
-        self._failback_s = facts["failback_s"]
-        self._run_notes = {RULE_SETTINGS: facts["settings"]}
+        self.failback_s = facts["failback_s"]
+        self.run_notes = {RULE_SETTINGS: facts["settings"]}
 
     def guard(self, kind: Fault) -> Fault:
         """Return a fault in the form that works on containers."""
@@ -110,7 +110,7 @@ class ScratchCluster(AttachedCluster):
                 return host
         return None
 
-    async def _awaits_operator(self, node: str) -> bool:
+    async def awaits_operator(self, node: str) -> bool:
         return await self.containers.awaits_operator(node, self)
 
     async def switchover(self, target: str | None) -> str:

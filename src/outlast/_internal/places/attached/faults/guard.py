@@ -52,7 +52,7 @@ class GuardedFault(Fault):
         self._inner = own or _made_there(kind, cluster)
         self._breaks = own is not None or isinstance(self._inner, SteppedFault)
         self.probe_s = 0.5 if isinstance(self._inner, CarriedSignal) else 2.0
-        self._heal_wait_s = BOOT_S if isinstance(self._inner, SteppedFault) else 0.0
+        self.heal_wait_s = BOOT_S if isinstance(self._inner, SteppedFault) else 0.0
         if own is not None:
             self.probe_s = own.probe_s
 
@@ -165,11 +165,11 @@ class GuardedFault(Fault):
         unless the fault is meant to last until it is healed.
         """
         end = await self._inner.ended(cluster, injection)
-        end = self._end_found_by_healing(injection) or end
+        end = self.end_found_by_healing(injection) or end
         is_recovery = end is not None and end.ending is Ending.LEAKED and not self.lasts
         return End(Ending.RECOVERED, end.evidence) if end is not None and is_recovery else end
 
-    def _end_found_by_healing(self, injection: Injection) -> End | None:
+    def end_found_by_healing(self, injection: Injection) -> End | None:
         return self._inner.reboot(injection) if isinstance(self._inner, SteppedFault) else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
@@ -190,7 +190,7 @@ class GuardedFault(Fault):
 
         ``limits.nodes`` caps the number of nodes that are down. A standby that could not take over may count as down.
         """
-        if not self._cluster._needs_candidate:
+        if not self._cluster.needs_candidate:
             return
         targets = set(injection.targets)
         if targets and view.primary not in targets and targets <= set(self._cluster.machines.broken):

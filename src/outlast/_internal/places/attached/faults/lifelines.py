@@ -52,7 +52,7 @@ _ANY_SERVER: Final = "it may connect to other servers at any time"
 class LifelineError(UnavailableError):
     """A fault would cut a machine's storage or Outlast's SSH."""
 
-    _has_own_kind = False
+    has_own_kind = False
 
 
 @dataclass(frozen=True, slots=True)

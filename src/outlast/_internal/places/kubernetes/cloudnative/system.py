@@ -76,5 +76,5 @@ class CloudNativeSystem(System[UnstartedCluster]):
     def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
         return remedies(ClusterSettings.of(spec), symptom)
 
-    def _remedied(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
+    def remedied_spec(self, spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
         return with_fix(spec, settings)

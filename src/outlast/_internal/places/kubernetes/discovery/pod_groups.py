@@ -37,8 +37,8 @@ async def find_group(kubectl: Kubectl, source: KubernetesSource) -> PodGroup:
     Unless exactly one cluster matches, raise a ClusterError that lists the candidates.
     """
     selector = source.options.get("selector", "")
-    pods = await _lasting_pods(kubectl, selector)
-    groups = _groups(pods)
+    pods = await lasting_pods(kubectl, selector)
+    groups = group_pods(pods)
     matches = [group for group in groups if group.name == source.cluster] or [
         group for group in groups if _also_called(group, source.cluster)
     ]
@@ -50,14 +50,14 @@ async def find_group(kubectl: Kubectl, source: KubernetesSource) -> PodGroup:
             hint=_SELECT,
         )
     if not matches:
-        raise await _no_match(kubectl, source, await _lasting_pods(kubectl, "") if selector else pods)
+        raise await _no_match(kubectl, source, await lasting_pods(kubectl, "") if selector else pods)
     (group,) = matches
     if not group.kind.resource_type:
         return group
     return replace(group, resource=await readable(kubectl, group.kind.resource_type, group.name) or {})
 
 
-async def _lasting_pods(kubectl: Kubectl, selector: str, *options: str) -> list[Pod]:
+async def lasting_pods(kubectl: Kubectl, selector: str, *options: str) -> list[Pod]:
     """Return the matching pods, except for Job pods, finished pods and Outlast's own pods."""
     pods = sorted(
         map(Pod.of, await kubectl.items("pods", selector, *options)),
@@ -70,7 +70,7 @@ async def _lasting_pods(kubectl: Kubectl, selector: str, *options: str) -> list[
     ]
 
 
-def _groups(pods: Sequence[Pod]) -> list[PodGroup]:
+def group_pods(pods: Sequence[Pod]) -> list[PodGroup]:
     found: dict[tuple[ClusterKind, str, str], list[Pod]] = defaultdict(list)
     by_owner: dict[tuple[str, str], tuple[ClusterKind, str, str]] = {}
     others = []
@@ -109,7 +109,7 @@ async def _no_match(kubectl: Kubectl, source: KubernetesSource, pods: Sequence[P
             ]
         return []
 
-    groups = _groups(pods)
+    groups = group_pods(pods)
     running = {(group.kind, group.name) for group in groups}
     for listed in await asyncio.gather(*(resources(kind) for kind in KINDS if kind.resource_type)):
         groups += [group for group in listed if (group.kind, group.name) not in running]

@@ -27,7 +27,7 @@ class OperatorStop(KubernetesFault):
 
     name = "operator_stop"
     about = "scale the operator's Deployment to zero, which affects all of its clusters (CloudNativePG)"
-    _targets_hosts = False
+    targets_hosts = False
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random

@@ -40,7 +40,7 @@ class PoolerDelete(KubernetesFault):
     name = "pooler_delete"
     about = "force-delete one pod of the pooler behind the clients' Service (Kubernetes)"
     lasts = False
-    _targets_hosts = False
+    targets_hosts = False
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
         """Raise UnavailableError before the workload starts if the clients' Service has no ready pooler pod."""

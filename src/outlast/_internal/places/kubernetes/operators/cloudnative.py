@@ -68,7 +68,7 @@ class CloudNativePG(ClusterKind):
             role_label="role" if is_old else _ROLE,
             logins=_logins(group.name, spec),
             services=(dig(group.resource, "status.writeService", f"{group.name}-rw"),),
-            managed=Discovered(sync=_sync_policy(spec) if spec else None, outage_s=_outage_s(spec)),
+            managed=Discovered(sync=_sync_policy(spec) if spec else None, outage_s=expected_outage_s(spec)),
         )
 
 
@@ -114,7 +114,7 @@ def _sync_policy(spec: Mapping[str, Any]) -> SyncPolicy:
     return SyncPolicy("off", 0, False)
 
 
-def _outage_s(spec: Mapping[str, Any]) -> float:
+def expected_outage_s(spec: Mapping[str, Any]) -> float:
     """Return the downtime that the operator's timeouts allow.
 
     It covers the slower of two cases: a deleted primary refuses new connections during its smart shutdown, and

@@ -52,7 +52,7 @@ class CdcWorkload(ConsumedWorkload, AppendWorkload):
     """Inserts unique numbers while a pgoutput consumer streams them. Requires ``wal_level=logical``."""
 
     name: ClassVar[str] = CDC
-    _example_cluster = "{postgresql: {parameters: {wal_level: logical}}}"
+    example_cluster = "{postgresql: {parameters: {wal_level: logical}}}"
     tables: ClassVar[tuple[str, ...]] = ("outlast_cdc",)
     setup: ClassVar[tuple[str, ...]] = (
         f"DROP PUBLICATION IF EXISTS {PUBLICATION}",

@@ -42,7 +42,7 @@ class DriversWorkload(ProgramWorkload):
     """Runs Outlast's bundled client programs in Java, Go, JavaScript, Python and C, one for each database driver."""
 
     name: ClassVar[str] = DRIVERS
-    _example = "{clients: 2}"
+    example_settings = "{clients: 2}"
     tables: ClassVar[tuple[str, ...]] = ("outlast_orders",)
     setup: ClassVar[tuple[str, ...]] = (
         "DROP TABLE IF EXISTS outlast_orders",

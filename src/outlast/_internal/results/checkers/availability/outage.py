@@ -311,10 +311,10 @@ class Outage:
         return self._against(history, self.limit)
 
     def _against(self, history: History, limit: float | None) -> Finding:
-        finding = with_new_connections(replace(self, limit=limit)._of_workload(history), history, limit)
+        finding = with_new_connections(replace(self, limit=limit).of_workload(history), history, limit)
         return noting_healing(finding, history)
 
-    def _of_workload(self, history: History) -> Finding:
+    def of_workload(self, history: History) -> Finding:
         if not self.lasting and not writes_of(history, self.workload).any():
             summary = "the program reported no operations, so no outage can be measured"
             return Finding(

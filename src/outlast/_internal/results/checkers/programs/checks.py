@@ -59,7 +59,7 @@ CHECKS: Final = (
         "sql_checks",
         lambda terms: losses.SqlChecks(terms.workload, expects_ids="acked_ids" in terms.params),
         own_ops=True,
-        _only_with=("stored_ids", "invariants"),
+        only_with=("stored_ids", "invariants"),
         title="Did the drill's own SQL checks pass?",
     ),
 )

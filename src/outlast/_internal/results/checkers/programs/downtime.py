@@ -78,12 +78,12 @@ class _Gap(NamedTuple):
 class ProgramOutage(Outage):
     """Checks the longest time for which the program, or one of its regular activities, did not work."""
 
-    def _of_workload(self, history: History) -> Finding:
+    def of_workload(self, history: History) -> Finding:
         record, function = record_of(history, self.workload), commit_function(self.workload)
         ops = history.ops
         reported, committed = acks_of(history, self.workload), acks_of(history, function)
         if not history.programs or not (reported | committed).any():
-            return Outage._of_workload(self, history)
+            return Outage.of_workload(self, history)
         work_ns = np.sort(ops.complete_ns[reported | committed])
         usual_ns = _pause_before_faults_ns(history, record, work_ns)
         if reason := _untested(history, record, work_ns, usual_ns):
@@ -213,7 +213,7 @@ class ProgramOutage(Outage):
         if not served.any():
             served = np.arange(len(ops)) == np.argmax(acks_of(history, function))
         only = replace(ops, value=np.where(served | ~ops.outcome_is(Outcome.OK), ops.value, NONE))
-        finding = Outage(function, self.limit, lasting=False)._of_workload(replace(history, ops=only))
+        finding = Outage(function, self.limit, lasting=False).of_workload(replace(history, ops=only))
         details = finding.evidence[0].details
         start_ns, end_ns = (
             history.start_ns + int(float(str(details[key])) * NS_PER_S) for key in ("from_s", "until_s")

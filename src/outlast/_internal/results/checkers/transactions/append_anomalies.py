@@ -73,9 +73,9 @@ def _orders(history: AppendHistory, anomalies: Anomalies) -> None:
     anomalies.add("incompatible-order", len(keys), incompatible())
     twice = reads[versions.is_prefix & (length >= versions.first_repeat[key])].tolist()
     twice += [read for read in odd.tolist() if len(np.unique(txns.list_of(read))) < len(txns.list_of(read))]
-    for read in anomalies._count("duplicate-elements", twice):
+    for read in anomalies.count("duplicate-elements", twice):
         message = f"a read of {txns.key_name(int(txns.key[read]))} contains an element twice: {show_list(txns, read)}"
-        anomalies._show(case("duplicate-elements", txns, (history.txn_of_mop[read],), message))
+        anomalies.add_example(case("duplicate-elements", txns, (history.txn_of_mop[read],), message))
 
 
 def _elements(history: AppendHistory, anomalies: Anomalies) -> None:
@@ -121,11 +121,11 @@ def _elements(history: AppendHistory, anomalies: Anomalies) -> None:
             )
 
     anomalies.add("G1a", int(g1a.sum()), g1a_cases())
-    for (each, element), read in anomalies._count("garbage-read", garbage.items()):
+    for (each, element), read in anomalies.count("garbage-read", garbage.items()):
         message = (
             f"a read of {txns.key_name(each)} contains {txns.value_name(element)}, which was never appended"
         )
-        anomalies._show(case("garbage-read", txns, (txn_of_mop[read],), message))
+        anomalies.add_example(case("garbage-read", txns, (txn_of_mop[read],), message))
 
 
 def _intermediate_reads(history: AppendHistory, anomalies: Anomalies) -> None:
@@ -143,13 +143,15 @@ def _intermediate_reads(history: AppendHistory, anomalies: Anomalies) -> None:
     between = np.flatnonzero(
         (writer != NOBODY) & _intermediate(history)[writer] & (txn_of_mop[writer] != txn_of_mop[reads])
     )
-    for place in anomalies._count("G1b", between.tolist()):
+    for place in anomalies.count("G1b", between.tolist()):
         message = (
             f"a read of {txns.key_name(int(key[place]))} ends with "
             f"{txns.value_name(int(txns.value[writer[place]]))}, an intermediate state of "
             f"{show(txns, int(txn_of_mop[writer[place]]))}"
         )
-        anomalies._show(case("G1b", txns, (txn_of_mop[reads[place]], txn_of_mop[writer[place]]), message))
+        anomalies.add_example(
+            case("G1b", txns, (txn_of_mop[reads[place]], txn_of_mop[writer[place]]), message)
+        )
 
 
 def _intermediate(history: AppendHistory) -> Mask:
@@ -174,12 +176,12 @@ def _reordered_appends(history: AppendHistory, anomalies: Anomalies) -> None:
     wrong = same & (following != NOBODY) & ((place == NOBODY) | (place > following))
     pairs = dict.fromkeys(zip(earlier[wrong].tolist(), later[wrong].tolist(), strict=True))
     pairs |= dict.fromkeys(_reordered_off_order(history))
-    for first, then in anomalies._count("reordered-appends", pairs):
+    for first, then in anomalies.count("reordered-appends", pairs):
         message = (
             f"{txns.key_name(int(txns.key[then]))} contains {txns.value_name(int(txns.value[then]))} without a "
             f"preceding {txns.value_name(int(txns.value[first]))}, which the same transaction appended first"
         )
-        anomalies._show(case("reordered-appends", txns, (txn_of_mop[first],), message))
+        anomalies.add_example(case("reordered-appends", txns, (txn_of_mop[first],), message))
 
 
 def _reordered_off_order(history: AppendHistory) -> Iterator[tuple[int, int]]:
@@ -212,13 +214,13 @@ def _dirty_update(history: AppendHistory, anomalies: Anomalies) -> None:
     known, outcome = known[told], outcome[told]
     same = versions.key[known[1:]] == versions.key[known[:-1]]
     dirty = np.flatnonzero(same & (outcome[:-1] == int(Outcome.FAIL)) & (outcome[1:] == int(Outcome.OK)))
-    for at in anomalies._count("dirty-update", dirty.tolist()):
+    for at in anomalies.count("dirty-update", dirty.tolist()):
         message = (
             f"on {txns.key_name(int(versions.key[known[at]]))}, the committed append of "
             f"{txns.value_name(int(versions.element[known[at + 1]]))} follows that of "
             f"{txns.value_name(int(versions.element[known[at]]))}, whose transaction failed"
         )
-        anomalies._show(
+        anomalies.add_example(
             case(
                 "dirty-update",
                 txns,
@@ -247,12 +249,12 @@ def _lost_update(history: AppendHistory, anomalies: Anomalies) -> None:
     for read in reads[~prefix[reads]].tolist():
         seen.setdefault((int(txns.key[read]), tuple(txns.list_of(read).tolist())), []).append(read)
     lost = [(key, group) for (key, _), group in seen.items() if len(group) > 1]
-    for key, group in anomalies._count("lost-update", lost):
+    for key, group in anomalies.count("lost-update", lost):
         message = (
             f"{len(group)} transactions read {txns.key_name(key)} as {show_list(txns, group[0])} and then "
             "appended to it, so all but one missed another's update"
         )
-        anomalies._show(
+        anomalies.add_example(
             case("lost-update", txns, [txn_of_mop[read] for read in group], message, key=txns.key_name(key))
         )
     told = np.isin(reads, [read for _, group in lost for read in group])
@@ -275,12 +277,12 @@ def _cursor(history: AppendHistory, anomalies: Anomalies, reads: I64, appends: I
         else seen > 0
     )
     between = np.flatnonzero((seen != ELSEWHERE) & (before != seen) & ~own)
-    for at in anomalies._count("G-cursor", between.tolist()):
+    for at in anomalies.count("G-cursor", between.tolist()):
         message = (
             f"a transaction read {txns.key_name(int(key[at]))} as {show_list(txns, int(reads[at]))} and appended "
             f"{txns.value_name(int(txns.value[appends[at]]))}, but another transaction appended in between"
         )
-        anomalies._show(case("G-cursor", txns, (txn_of_mop[reads[at]],), message))
+        anomalies.add_example(case("G-cursor", txns, (txn_of_mop[reads[at]],), message))
 
 
 def _internal(history: AppendHistory, anomalies: Anomalies) -> None:
@@ -301,18 +303,18 @@ def _internal(history: AppendHistory, anomalies: Anomalies) -> None:
             internal.append((txn, *bad))
         if (read := _reads_its_future(txns, txn)) is not None:
             future.append((txn, read))
-    for txn, mop, expected in anomalies._count("internal", internal):
+    for txn, mop, expected in anomalies.count("internal", internal):
         message = (
             f"a read of {txns.key_name(int(txns.key[mop]))} returned {show_list(txns, mop)}, but the "
             f"transaction's own reads and appends imply {expected}"
         )
-        anomalies._show(case("internal", txns, (txn,), message))
-    for txn, mop in anomalies._count("future-read", future):
+        anomalies.add_example(case("internal", txns, (txn,), message))
+    for txn, mop in anomalies.count("future-read", future):
         message = (
             f"a read of {txns.key_name(int(txns.key[mop]))} returned {show_list(txns, mop)}, including an "
             "element that the transaction only appends later"
         )
-        anomalies._show(case("future-read", txns, (txn,), message))
+        anomalies.add_example(case("future-read", txns, (txn,), message))
 
 
 def _needs_a_look(history: AppendHistory, order: I64, shared: Mask, suspects: I64) -> Mask:

@@ -35,7 +35,7 @@ class Anomalies:
                 return
             shown.append(case)
 
-    def _count(self, name: str, found: Collection[_T]) -> Iterable[_T]:
+    def count(self, name: str, found: Collection[_T]) -> Iterable[_T]:
         """Count all cases of an anomaly, and return the cases for which the evidence still has room.
 
         The caller describes each returned case and passes it to ``_show``.
@@ -43,7 +43,7 @@ class Anomalies:
         self.add(name, len(found), ())
         return islice(found, max(0, CASES_SHOWN - len(self.cases.get(name, ()))))
 
-    def _show(self, case: Evidence) -> None:
+    def add_example(self, case: Evidence) -> None:
         self.cases[str(case.details["anomaly"])].append(case)
 
 

@@ -179,23 +179,23 @@ class RegisterHistory:
             ("G1a", g1a, "whose transaction failed"),
             ("G1b", g1b, "which its writer later overwrote in the same transaction"),
         ):
-            for txn, v, by in anomalies._count(anomaly, cases):
+            for txn, v, by in anomalies.count(anomaly, cases):
                 message = f"a read of {name(v[0])} returned {value(v[1])}, {why}: {show(txns, by)}"
-                anomalies._show(case(anomaly, txns, (txn, by), message))
-        for txn, mop, due in anomalies._count("internal", self.internal):
+                anomalies.add_example(case(anomaly, txns, (txn, by), message))
+        for txn, mop, due in anomalies.count("internal", self.internal):
             message = (
                 f"a read of {name(int(txns.key[mop]))} returned {value(int(txns.value[mop]))}, but the "
                 f"transaction itself had read or written {value(due)}"
             )
-            anomalies._show(case("internal", txns, (txn,), message))
+            anomalies.add_example(case("internal", txns, (txn,), message))
         self._add_strange_reads(anomalies, acked)
         lost = [(v, group) for v, group in self.updates.items() if len(group) > 1]
-        for v, group in anomalies._count("lost-update", lost):
+        for v, group in anomalies.count("lost-update", lost):
             message = (
                 f"{len(group)} transactions read {name(v[0])} = {value(v[1])} and then wrote it, so all but one "
                 "overwrote an update that they had not seen"
             )
-            anomalies._show(case("lost-update", txns, [txn for txn, _ in group], message))
+            anomalies.add_example(case("lost-update", txns, [txn for txn, _ in group], message))
         return anomalies
 
     def _add_strange_reads(self, anomalies: Anomalies, acked: Mask) -> None:
@@ -211,22 +211,22 @@ class RegisterHistory:
             and v not in self.overwritten
             and v not in self.aborted
         }
-        for v, txn in anomalies._count("garbage-read", garbage.items()):
+        for v, txn in anomalies.count("garbage-read", garbage.items()):
             message = f"a read of {name(v[0])} returned {value(v[1])}, which was never written"
-            anomalies._show(case("garbage-read", txns, (txn,), message))
-        for txn, mop in anomalies._count("G-cursor", self.moved):
+            anomalies.add_example(case("garbage-read", txns, (txn,), message))
+        for txn, mop in anomalies.count("G-cursor", self.moved):
             message = (
                 f"a transaction read {name(int(txns.key[mop]))} again before writing it and got "
                 f"{value(int(txns.value[mop]))}, so another transaction wrote it in between"
             )
-            anomalies._show(case("G-cursor", txns, (txn,), message))
+            anomalies.add_example(case("G-cursor", txns, (txn,), message))
         future = [(txn, mop) for txn, mop in self.future if acked[txn]]
-        for txn, mop in anomalies._count("future-read", future):
+        for txn, mop in anomalies.count("future-read", future):
             message = (
                 f"a read of {name(int(txns.key[mop]))} returned {value(int(txns.value[mop]))}, which the "
                 "transaction itself only writes later"
             )
-            anomalies._show(case("future-read", txns, (txn,), message))
+            anomalies.add_example(case("future-read", txns, (txn,), message))
 
     def add_dependencies(self, builder: GraphBuilder, anomalies: Anomalies, inferred: str = "") -> None:
         """Add the dependency edges, and record a cyclic-versions anomaly for each cycle in the version order.

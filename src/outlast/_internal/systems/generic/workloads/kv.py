@@ -28,7 +28,7 @@ class KvWorkload(RoutedWorkload):
     """
 
     name: ClassVar[str] = "kv"
-    _example_cluster = "etcd"
+    example_cluster = "etcd"
     route: ClassVar[str] = "kv-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
         small_int("keys", 3, "number of keys in use at any time", minimum=1),
@@ -39,7 +39,7 @@ class KvWorkload(RoutedWorkload):
     checkers: ClassVar[tuple[str, ...]] = ("cas_register",)
     read_function: ClassVar[str] = "read"
 
-    def _ignores_level(self) -> bool:
+    def ignores_isolation_level(self) -> bool:
         return True
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:

@@ -29,7 +29,7 @@ class LogWorkload(RoutedWorkload):
     """Appends unique numbers. Each client writes to only one partition."""
 
     name: ClassVar[str] = "log"
-    _example_cluster = "raftlog"
+    example_cluster = "raftlog"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
         small_int("partitions", 1, "number of partitions to write to", minimum=1),
@@ -37,7 +37,7 @@ class LogWorkload(RoutedWorkload):
     )
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_order", "outage")
 
-    def _ignores_level(self) -> bool:
+    def ignores_isolation_level(self) -> bool:
         return True
 
     def pinned_params(self, params: Mapping[str, Any], clients: int) -> Mapping[str, Any]:

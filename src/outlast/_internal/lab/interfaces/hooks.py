@@ -1,0 +1,83 @@
+"""Optional members through which a cluster adapts a run. Unlike capabilities, no drill can require them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Protocol, runtime_checkable
+
+from outlast._internal.base.documents import JSON
+
+
+@runtime_checkable
+class HasRunNotes(Protocol):
+    """A cluster that adds entries to each stored run, such as the settings that explain a failure."""
+
+    run_notes: Mapping[str, JSON]
+
+
+@runtime_checkable
+class HasStatedDsn(Protocol):
+    """A cluster for which the user has stated how clients connect."""
+
+    @property
+    def stated_client_dsn(self) -> str:
+        """The clients' connection string, or ""."""
+        ...
+
+
+@runtime_checkable
+class FailsBack(Protocol):
+    """A cluster whose proxy or virtual IP may take ``failback_s`` to move clients to a host that has just started."""
+
+    failback_s: float
+
+
+@runtime_checkable
+class ReroutesSlowly(Protocol):
+    """A cluster whose faults with ``heal: after_failover`` stay active for ``rerouting_s`` after the promotion."""
+
+    rerouting_s: float
+
+
+@runtime_checkable
+class LimitsSampling(Protocol):
+    """A cluster whose servers must not be sampled more often than every ``sample_s_min``."""
+
+    sample_s_min: float
+
+
+@runtime_checkable
+class LeavesNodesDown(Protocol):
+    """A cluster whose manager does not restart every stopped server."""
+
+    async def awaits_operator(self, node: str) -> bool:
+        """Return whether a node stays down until an operator rejoins it."""
+        ...
+
+
+@runtime_checkable
+class HasOwnRoots(Protocol):
+    """A cluster whose hosts each have their own root directory."""
+
+    def path_on_this_machine(self, node: str, path: Path) -> Path:
+        """Translate a path on a node into a path on this machine."""
+        ...
+
+
+@runtime_checkable
+class WatchesQueries(Protocol):
+    """A cluster that can wait for a query's result to change, so that a fault can be timed to its manager's loop."""
+
+    async def wait_for_change(self, node: str, query: str, timeout_s: float) -> bool:
+        """Wait until the result increases on a node, and return whether it did before the timeout."""
+        ...
+
+
+@runtime_checkable
+class ExpectsResets(Protocol):
+    """A cluster whose hosts may be reset by their own watchdog during a fault."""
+
+    async def expect_reset(self, host: str) -> bool:
+        """Arrange the worst case for a host's reset, and return whether that was possible."""
+        ...
