@@ -19,7 +19,7 @@ from outlast._internal.base.config import load_cluster
 from outlast._internal.base.errors import HarnessError
 from outlast._internal.drill.run.request import RunRequest
 from outlast._internal.lab.clusters import lifecycle
-from outlast._internal.postgres.soak.log_files import Diary
+from outlast._internal.postgres.soak.log_files import SoakLogs
 from outlast._internal.postgres.soak.plan import SoakTimes
 from outlast._internal.postgres.soak.runner import Director
 from outlast._internal.postgres.workloads.soak_rows import BATCH_ROWS, INSERT
@@ -41,7 +41,7 @@ async def _measure(seconds: float) -> list[Case]:
     with tempfile.TemporaryDirectory() as logs:
         name = lifecycle.free_name("bench")
         async with lifecycle.temporary(spec, name, lambda _words: None, keep=False) as up:
-            with Diary(Path(logs), len(spec.nodes), lambda _words: None) as diary:
+            with SoakLogs(Path(logs), len(spec.nodes), lambda _words: None) as diary:
                 request = RunRequest(seed=1, replay="outlast bench soak")
                 outcome = await Director(up.cluster, times, diary, lambda _words: None, request).run()
     ops = outcome.history.ops

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from functools import cache
 from importlib import import_module
 from importlib.machinery import ModuleSpec
-from types import CodeType, ModuleType
+from types import CodeType, ModuleType, SimpleNamespace
 from typing import Any
 
 _ROOT = "outlast._internal"
@@ -20,7 +20,10 @@ def successors() -> dict[str, tuple[str, ...]]:
 
     lines = Path(__file__).with_suffix(".txt").read_text(encoding="utf-8").splitlines()
     rows = (line.split() for line in lines if line and not line.startswith("#"))
-    return {f"outlast.{old}": tuple(f"{_ROOT}.{name}" for name in new) for old, *new in rows}
+    return {
+        f"outlast.{old}": tuple(name if "=" in name else f"{_ROOT}.{name}" for name in new)
+        for old, *new in rows
+    }
 
 
 def _locations(old: str) -> tuple[str, ...]:
@@ -48,9 +51,15 @@ def _spec(module: str) -> ModuleSpec | None:
 
 def _holders(old: str) -> Iterator[object]:
     """Import and yield the modules and other objects that have an old module's names."""
+    module = None
     for location in _locations(old):
-        module, _, attribute = location.partition(":")
-        yield getattr(import_module(module), attribute) if attribute else import_module(module)
+        if "=" in location:
+            former, _, current = location.partition("=")
+            yield SimpleNamespace(**{former: getattr(module, current)})
+        else:
+            path, _, attribute = location.partition(":")
+            module = import_module(path)
+            yield getattr(module, attribute) if attribute else module
 
 
 class _ForwardingModule(ModuleType):

@@ -16,7 +16,7 @@ from waiting import until_async
 from outlast._internal.base.errors import HostError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.hosts.attached import network_survey, remote_agent
-from outlast._internal.lab.hosts.attached.transport import CarriedAgent, MachineAccess
+from outlast._internal.lab.hosts.attached.transport import MachineAccess, RemoteAgentClient
 
 PYTHON = os.environ.get("OUTLAST_AGENT_PYTHON", sys.executable)
 
@@ -25,14 +25,14 @@ def step(*argv: object) -> list[dict[str, Any]]:
     return [{"run": list(map(str, argv)), "timeout_s": scaled(20)}]
 
 
-async def start(folder: Path, **more: Any) -> CarriedAgent:
+async def start(folder: Path, **more: Any) -> RemoteAgentClient:
     """Start an agent whose first journal directory is not writable, like a full or read-only disk."""
-    return await CarriedAgent.start(
+    return await RemoteAgentClient.start(
         "db1", MachineAccess((), PYTHON, journal_folders=("/proc", str(folder)), **more)
     )
 
 
-async def broken(folder: Path, **more: Any) -> tuple[CarriedAgent, int]:
+async def broken(folder: Path, **more: Any) -> tuple[RemoteAgentClient, int]:
     """Return an agent with a fault in force, and its pid."""
     agent = await start(folder, **more)
     await agent.ask("do", key="k", steps=step("touch", folder / "fault"), undo=step("rm", folder / "fault"))

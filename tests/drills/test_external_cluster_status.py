@@ -8,7 +8,7 @@ import pytest
 
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.wait import wait_until_ready
-from outlast._internal.postgres.servers.foreign_cluster import look
+from outlast._internal.postgres.servers.foreign_cluster import inspect_cluster
 
 pytestmark = pytest.mark.lab
 
@@ -25,7 +25,7 @@ async def test_the_view_over_a_dsn_matches_status_and_the_synchronous_standby_is
     await wait_until_ready(cluster, 60)
     ours = await cluster.view()
     names = [node.name for node in cluster.spec.nodes]
-    found = await look(dsn(cluster, *names))
+    found = await inspect_cluster(dsn(cluster, *names))
     assert found.ready, found.missing
     told = {node.port: node for node in found.nodes}
     for name in names:
@@ -38,7 +38,7 @@ async def test_the_view_over_a_dsn_matches_status_and_the_synchronous_standby_is
     assert {loss.to: loss.acked_safe for loss in found.failovers} == {
         name: name == sync for name in names if name != ours.primary
     }
-    headless = await look(dsn(cluster, sync))
+    headless = await inspect_cluster(dsn(cluster, sync))
     assert "no primary is reachable" in headless.missing
-    humble = await look(dsn(cluster, *names, user=cluster.spec.user))
+    humble = await inspect_cluster(dsn(cluster, *names, user=cluster.spec.user))
     assert not any("pg_monitor" in remark for remark in humble.remarks), "the application's user may look"

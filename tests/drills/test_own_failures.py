@@ -132,7 +132,7 @@ async def test_the_server_of_a_cdc_subscriber_is_supervised(run):
 
 def test_a_recording_is_invalid_if_the_operator_that_started_before_it_crashes(monkeypatch):
     with new_cluster("streaming", nodes=2) as streaming, streaming.history(rate="20/s") as load:
-        monkeypatch.setattr(Operator, "_look", lambda _self: 1 / 0)
+        monkeypatch.setattr(Operator, "_probe_and_repair", lambda _self: 1 / 0)
         until(lambda: (load.folder / "logs/outlast-supervisor.log").exists(), "the run to stop", 60)
     assert load.result.verdict == "invalid"
     assert "Outlast's simulated operator crashed" in str(load.result.complaints())

@@ -25,7 +25,7 @@ from outlast._internal.drill.workloads.config import CLIENT_HOST
 from outlast._internal.lab.clusters import lifecycle, lookup
 from outlast._internal.lab.interfaces.base import Cluster, HasServers
 from outlast._internal.lab.interfaces.wait import wait_for
-from outlast._internal.postgres.soak.log_files import Diary
+from outlast._internal.postgres.soak.log_files import SoakLogs
 from outlast._internal.postgres.soak.plan import SoakTimes
 from outlast._internal.postgres.soak.runner import Director
 from outlast._internal.results.checkers.base import Verdict
@@ -51,7 +51,7 @@ async def soaked(
             await wait_for(few, 30, "some rows")
             await act(cluster)
 
-    with Diary(logs, len(cluster.spec.nodes), print) as diary:
+    with SoakLogs(logs, len(cluster.spec.nodes), print) as diary:
         director = Director(
             cluster,
             times,

@@ -39,7 +39,7 @@ def test_the_replication_suite_passes_with_figures_limits_and_junit(_lab: str, t
 
 async def test_a_standby_that_receives_nothing_fails_the_suite_by_name(cluster: Cluster) -> None:
     stage = Stage(cluster, 1, print)
-    await toolkit.whole(stage)
+    await toolkit.wait_healthy(stage)
     behind = next(node.name for node in (await cluster.view()).nodes if node.sync == "async")
     async with toolkit.injected(stage, "walreceiver_block", (behind,)):
         found = {one.name: one for one in await check("replication", "same-bytes").run(stage)}
@@ -63,7 +63,7 @@ def test_transactions_stay_atomic_through_a_failover(_lab: str, cluster: Cluster
 
 async def _on_whole(cluster: Cluster, one: SuiteCheck) -> dict[str, Finding]:
     stage = Stage(cluster, 1, print)
-    await toolkit.whole(stage)
+    await toolkit.wait_healthy(stage)
     return {finding.name: finding for finding in await one.run(stage)}
 
 

@@ -10,7 +10,7 @@ import skips
 from outlast._internal.base.errors import HostError
 from outlast._internal.deployment.remote import ask
 from outlast._internal.lab.hosts.attached.python import start_with_python
-from outlast._internal.lab.hosts.attached.transport import CarriedAgent, MachineAccess
+from outlast._internal.lab.hosts.attached.transport import MachineAccess, RemoteAgentClient
 
 pytestmark = [skips.needs("sudo", "unshare"), skips.unless("needs root" if os.geteuid() else None)]
 
@@ -36,7 +36,7 @@ def host(*setup, **options):
 
 
 async def python_of(access):
-    agent, working = await start_with_python(CarriedAgent.start, "db1", access)
+    agent, working = await start_with_python(RemoteAgentClient.start, "db1", access)
     await agent.close()
     return working.python
 

@@ -11,7 +11,7 @@ import pytest
 import skips
 from waiting import until
 
-from outlast._internal.lab.hosts.attached.transport import CarriedAgent, MachineAccess
+from outlast._internal.lab.hosts.attached.transport import MachineAccess, RemoteAgentClient
 
 pytestmark = [skips.needs("sshd", "ssh"), skips.unless("sshd needs root" if os.geteuid() else None)]
 
@@ -48,7 +48,7 @@ def test_an_ipv6_host_is_reached_although_the_configuration_has_a_remote_command
     access = MachineAccess(f"ssh://root@[::1]:{port}", sys.executable, ssh_options=("-F", str(config)))
 
     async def sessions():
-        agent = await CarriedAgent.start("db1", access)
+        agent = await RemoteAgentClient.start("db1", access)
         try:
             return (await agent.ask("machine"))["sessions"]
         finally:

@@ -13,7 +13,7 @@ from pages import CHECKERS, partition_history, stored_run
 
 from outlast._internal.results.checkers.base import Finding, Verdict, run_checker
 from outlast._internal.results.checkers.causes.cause import Cause, QuotedLine, SettingChange
-from outlast._internal.results.history.history import Said
+from outlast._internal.results.history.history import LogExcerpt
 from outlast._internal.results.history.store import load_run
 from outlast._internal.results.report.html import write_page
 
@@ -41,7 +41,7 @@ ROW_WIDTHS = """() => [...document.querySelectorAll('.figures dl')].flatMap((lis
 
 def failed_run_page(directory: Path, more_tiles: int = 0) -> Path:
     history = partition_history()
-    history = replace(history, said=(Said(s(5), "pg-node-1", "manager", LIBRARY_MESSAGE),))
+    history = replace(history, said=(LogExcerpt(s(5), "pg-node-1", "manager", LIBRARY_MESSAGE),))
     findings = [run_checker(checker, history, 30) for checker in CHECKERS]
     findings = [replace(one, cause=CAUSE) if one.name == "lost_writes" else one for one in findings]
     findings += [Finding(f"extra_{n}", Verdict.PASS, "", anomalies={"stale": 1}) for n in range(more_tiles)]

@@ -17,7 +17,7 @@ from outlast._internal.base.config import to_document
 from outlast._internal.places.attached.attachment import read_file
 from outlast._internal.places.attached.local_copy import PARAMETERS
 from outlast._internal.postgres.section import POSTGRESQL
-from outlast._internal.postgres.servers.foreign_cluster import as_view, look
+from outlast._internal.postgres.servers.foreign_cluster import as_view, inspect_cluster
 from outlast._internal.postgres.servers.timeline_marks import TIMELINE_TABLE, with_marked_timeline
 from outlast._internal.postgres.servers.views import ServerView
 
@@ -94,7 +94,7 @@ async def test_refused_functions_are_named_and_the_cluster_is_still_healthy(
     servers: PlainServers, pattern: str
 ) -> None:
     revoke(servers, pattern)
-    found = await look(servers.dsn())
+    found = await inspect_cluster(servers.dsn())
     assert as_view(found).ready and [node.role for node in found.nodes] == ["primary", "standby"]
     assert sum(" denies access to pg_" in remark for remark in found.remarks) == 2
     if pattern in (WAL, "pg_current_wal_lsn", "last_wal_replay"):
@@ -105,7 +105,7 @@ async def test_refused_functions_are_named_and_the_cluster_is_still_healthy(
 async def test_only_what_is_revoked_counts_as_refused(servers: PlainServers, revoked: str) -> None:
     if revoked:
         revoke(servers, revoked)
-    found = await look(servers.dsn())
+    found = await inspect_cluster(servers.dsn())
     refused = [remark.partition(" denies access to ")[2].partition(", so ")[0] for remark in found.remarks]
     assert [names for names in refused if names] == [revoked] * 2 * bool(revoked)
     assert [(node.timeline, node.lsn is not None) for node in found.nodes] == [(1, True)] * 2

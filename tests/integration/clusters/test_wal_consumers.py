@@ -10,7 +10,7 @@ import pytest
 from plain_servers import PlainServers, plain_servers
 from waiting import until
 
-from outlast._internal.postgres.servers.foreign_cluster import look
+from outlast._internal.postgres.servers.foreign_cluster import inspect_cluster
 from outlast._internal.postgres.servers.views import standby_views
 
 
@@ -32,7 +32,7 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PlainServers]:
 
 
 async def test_only_the_standby_is_a_node_and_has_a_lag(servers: PlainServers) -> None:
-    found = await look(servers.dsn("db1"))
+    found = await inspect_cluster(servers.dsn("db1"))
     assert [node.name for node in found.nodes[1:]] == [loss.to for loss in found.failovers] == ["db2"]
     remarks = "\n".join(found.remarks)
     assert "db3 is a WAL archiver" in remarks and "db4 is a logical consumer" in remarks
@@ -41,7 +41,7 @@ async def test_only_the_standby_is_a_node_and_has_a_lag(servers: PlainServers) -
 
 
 async def test_standbys_are_still_identified_without_pg_monitor(servers: PlainServers) -> None:
-    found = await look(servers.dsn("db1", user="nobody"))
+    found = await inspect_cluster(servers.dsn("db1", user="nobody"))
     assert {node.name for node in found.nodes[1:]} == {"db2", "db3"}
     assert found.failover.to is None
 
@@ -55,7 +55,7 @@ async def test_an_archivers_confirmation_does_not_make_a_failover_safe(
     servers.wait_for(names)
     waited_for = "SELECT 1 FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')"
     until(lambda: len(servers.sql(waited_for)) == names.count("db"), "the senders to reload")
-    found = await look(servers.dsn("db1"))
+    found = await inspect_cluster(servers.dsn("db1"))
     assert (found.failover.to, found.failover.acked_safe) == ("db2", safe)
     assert not any("writes are blocked" in remark for remark in found.remarks)
 
@@ -65,7 +65,7 @@ async def test_with_a_synchronous_archiver_alone_there_is_nowhere_to_fail_over(s
     servers.stop("db2")
     try:
         until(lambda: len(servers.sql("SELECT 1 FROM pg_stat_replication")) == 3, "db2 to be gone")
-        found = await look(servers.dsn("db1"))
+        found = await inspect_cluster(servers.dsn("db1"))
     finally:
         servers.start("db2")
     assert (len(found.nodes), found.failover.to, found.failover.acked_safe) == (1, None, False)

@@ -70,7 +70,9 @@ def cluster_at(monkeypatch):
 @pytest.mark.parametrize("standby", [STANDBY, replace(STANDBY, lsn=5), UNTOLD])
 def test_a_hidden_lag_fails_the_lag_assertion(cluster_at, monkeypatch, standby) -> None:
     seen = look(replace(PRIMARY, lsn=9), standby, missing="")
-    monkeypatch.setattr("outlast._internal.frontends.api.dsn_cluster.look", AsyncMock(return_value=seen))
+    monkeypatch.setattr(
+        "outlast._internal.frontends.api.dsn_cluster.inspect_cluster", AsyncMock(return_value=seen)
+    )
     with pytest.raises(AssertionError, match="pg_monitor"):
         cluster_at("host=a").assert_lag(0)
 
@@ -80,7 +82,9 @@ def test_a_standby_with_a_hidden_lag_passes_if_it_catches_up_in_time(cluster_at,
         look(replace(PRIMARY, lsn=lsn + 1), replace(STANDBY, lsn=lsn), UNTOLD, missing="")
         for lsn in range(1, 9)
     )
-    monkeypatch.setattr("outlast._internal.frontends.api.dsn_cluster.look", AsyncMock(side_effect=samples))
+    monkeypatch.setattr(
+        "outlast._internal.frontends.api.dsn_cluster.inspect_cluster", AsyncMock(side_effect=samples)
+    )
     cluster_at("host=a").assert_lag()
 
 

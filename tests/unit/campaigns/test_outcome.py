@@ -12,7 +12,7 @@ from histories import fault, ops, steady
 from outlast._internal.base.errors import ConfigError, UnavailableError, UnsuitableError
 from outlast._internal.experiments.campaigns.executor import _crash, _document
 from outlast._internal.experiments.campaigns.outcome import RunEnd, row
-from outlast._internal.frontends.cli.failure import tell
+from outlast._internal.frontends.cli.failure import print_failure
 from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.store import RunDocument, save_run
@@ -71,5 +71,5 @@ class _ExpiredError(UnavailableError):
 def test_only_an_unsupported_run_is_skipped(
     error: Exception, verdict: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    code = tell(error, ["--json"])
+    code = print_failure(error, ["--json"])
     assert row("", 0, 7, 1, RunEnd(code, json.loads(capsys.readouterr().out))).verdict == verdict

@@ -20,7 +20,7 @@ from outlast._internal.results.checkers.causes.diagnosis import Diagnostician
 from outlast._internal.results.checkers.causes.settings import remedy_text, timer_s
 from outlast._internal.results.history.cluster_logs import LOG_RULES
 from outlast._internal.results.history.connections import ConnectionAttempt
-from outlast._internal.results.history.history import FaultRecord, NodeObservation, Said
+from outlast._internal.results.history.history import FaultRecord, LogExcerpt, NodeObservation
 from outlast._internal.results.history.rule_settings import RULE_SETTINGS
 from outlast._internal.results.history.store import RunDocument
 
@@ -41,7 +41,7 @@ def advice(run: Diagnostician, rule_id: str) -> str:
 def cause_of(
     run: Diagnostician,
     probes: Sequence[NodeObservation],
-    *said: Said,
+    *said: LogExcerpt,
     limit: float = 5,
     name: str = "host_power_off",
 ) -> Cause:
@@ -122,17 +122,17 @@ def test_a_timer_is_computed_from_settings_with_their_units() -> None:
 def test_a_timer_that_uses_up_the_limit_rules_out_overload(retry: str, is_permanent: bool) -> None:
     run = Diagnostician(rules_of("patroni"), {"route": "pgbouncer", "pgbouncer.server_login_retry": retry})
     cause = cause_of(
-        run, [PROMOTED], Said(s(35), "b", "pgbouncer", "server login has been failing"), limit=15
+        run, [PROMOTED], LogExcerpt(s(35), "b", "pgbouncer", "server login has been failing"), limit=15
     )
     assert (cause.rule, cause.permanent) == ("pooler-login-retry", is_permanent)
 
 
 def test_a_watchdog_reset_is_not_called_a_crash() -> None:
     restart = [
-        Said(s(36), "n1", "patroni", "INFO: starting primary after failure"),
-        Said(s(39), "n1", "postgresql", "database system is ready to accept connections"),
+        LogExcerpt(s(36), "n1", "patroni", "INFO: starting primary after failure"),
+        LogExcerpt(s(39), "n1", "postgresql", "database system is ready to accept connections"),
     ]
-    reset = Said(s(20), "n1", "watchdog", "no keepalive for 17 s: resetting the host")
+    reset = LogExcerpt(s(20), "n1", "watchdog", "no keepalive for 17 s: resetting the host")
     assert cause_of(patroni(), [CAME_BACK], *restart, name="dcs_pause").rule == "restarted-in-place"
     cause = cause_of(patroni(), [CAME_BACK], reset, *restart, name="dcs_pause")
     assert cause.sentence.startswith("The watchdog reset n1")
@@ -143,8 +143,8 @@ def test_a_watchdog_reset_is_not_called_a_crash() -> None:
 def test_open_sessions_are_blamed_only_if_the_proxy_had_found_the_new_primary(up_s: float, rule: str) -> None:
     run = Diagnostician(rules_of("patroni"), {"route": "haproxy", "haproxy.shutdown_sessions": "off"})
     lines = (
-        Said(s(24), "h", "haproxy", "Server write/n1 is DOWN"),
-        Said(s(up_s), "h", "haproxy", "Server write/n2 is UP"),
+        LogExcerpt(s(24), "h", "haproxy", "Server write/n1 is DOWN"),
+        LogExcerpt(s(up_s), "h", "haproxy", "Server write/n2 is UP"),
     )
     assert cause_of(run, [PROMOTED], *lines).rule == rule
 
@@ -158,13 +158,17 @@ def test_a_missing_connect_timeout_is_blamed_only_for_late_detection(
 ) -> None:
     run = Diagnostician(rules_of("repmgr"), {"repmgr.conninfo": f"host=n1 {options}"})
     assert (
-        cause_of(run, [], Said(s(noticed_s), "n2", "repmgrd", "unable to connect to upstream node")).rule
+        cause_of(
+            run, [], LogExcerpt(s(noticed_s), "n2", "repmgrd", "unable to connect to upstream node")
+        ).rule
         == rule
     )
 
 
 def test_a_backend_that_may_not_be_detached_is_named() -> None:
-    line = Said(s(21), "p", "pgpool", "health check failed on node 1 but failover is disallowed for the node")
+    line = LogExcerpt(
+        s(21), "p", "pgpool", "health check failed on node 1 but failover is disallowed for the node"
+    )
     assert (
         "backend_flag1 is DISALLOW_TO_FAILOVER"
         in cause_of(Diagnostician(rules_of("pgpool")), [], line).sentence
@@ -181,7 +185,7 @@ def test_without_a_rule_the_first_step_that_was_not_completed_is_named(done: int
 
 def test_without_a_leader_lock_the_step_comes_from_the_log_or_is_unknown() -> None:
     run = diagnostician_for(RunDocument("d", "repmgr", "", 1, "", ""))
-    gave_up = Said(s(30), "n2", "repmgrd", "unable to reconnect to node")
+    gave_up = LogExcerpt(s(30), "n2", "repmgrd", "unable to reconnect to node")
     assert cause_of(run, [], gave_up).step == "election"
     assert cause_of(Diagnostician(), [], gave_up).step == "unknown"
 
@@ -191,8 +195,8 @@ def test_low_availability_from_a_repeating_fault_has_the_cause_of_its_longest_ou
     rows += [*steady(20, 25, start=200), *refused(25, 30), *steady(30, 35, start=300)]
     probes = [seen(0, "n1", "primary", 1), seen(5.1, "n1", "", 0), seen(10.9, "n1", "primary", 1)]
     said = (
-        Said(s(6), "n1", "patroni", "INFO: starting primary after failure"),
-        Said(s(10), "n1", "postgresql", "database system is ready to accept connections"),
+        LogExcerpt(s(6), "n1", "patroni", "INFO: starting primary after failure"),
+        LogExcerpt(s(10), "n1", "postgresql", "database system is ready to accept connections"),
     )
     history = Story(rows, faults=[fault(5, "crash_loop")], observations=probes, end=35).history()
     finding = Finding("availability", Verdict.FAIL, "", 0.54, 0.6, at_least=True)
@@ -201,12 +205,12 @@ def test_low_availability_from_a_repeating_fault_has_the_cause_of_its_longest_ou
 
 def test_a_restart_after_a_long_power_loss_is_not_blamed_for_the_missing_failover() -> None:
     probes = [seen(0, "n1", "primary", 0, "dcs"), seen(30, "n1", "", 0, "dcs")]
-    cause = cause_of(patroni(), probes, Said(s(39), "n1", "patroni", "INFO: doing crash recovery"))
+    cause = cause_of(patroni(), probes, LogExcerpt(s(39), "n1", "patroni", "INFO: doing crash recovery"))
     assert (cause.rule, cause.step) == (None, "election")
 
 
 def cause_on_a_running_primary(
-    faults: Sequence[tuple[str, str, float, float]], *said: Said, refusal: str = ""
+    faults: Sequence[tuple[str, str, float, float]], *said: LogExcerpt, refusal: str = ""
 ) -> Cause:
     """Return the cause of an outage from 20 s to 40 s in strict mode. New connections fail with ``refusal``."""
     probes = [seen(at_s, "n1", "primary", 1, source) for at_s in (0, 30) for source in ("node", "dcs")]
@@ -234,14 +238,14 @@ def cause_on_a_running_primary(
 def test_quorum_commit_is_advised_only_if_a_standby_was_left(
     faults: list[tuple[str, str, float, float]], helps: bool
 ) -> None:
-    waits = Said(s(21), "n1", "processes", "a commit waits for a synchronous standby", 18, s(39))
+    waits = LogExcerpt(s(21), "n1", "processes", "a commit waits for a synchronous standby", 18, s(39))
     remedy = str(cause_on_a_running_primary(faults, waits).remedy)
     assert ("quorum" in remedy, "wal_sender_timeout" in remedy, "strict" not in remedy) == (helps,) * 3
 
 
 def test_exhausted_connections_are_named_from_new_connections_or_the_server_log() -> None:
     error = "FATAL: sorry, too many clients already"
-    logged = Said(s(20), "n1", "postgresql", error, 99, s(39))
+    logged = LogExcerpt(s(20), "n1", "postgresql", error, 99, s(39))
     assert cause_on_a_running_primary([], refusal=error).rule == "connections-exhausted"
     assert cause_on_a_running_primary([], logged).rule == "connections-exhausted"
 
@@ -259,5 +263,5 @@ def test_no_failover_is_said_to_have_stopped_while_the_primary_responds() -> Non
     ],
 )
 def test_repmgr_has_one_reason_for_not_promoting(line: str, reason: str) -> None:
-    cause = cause_of(Diagnostician(rules_of("repmgr")), [], Said(s(30), "n2", "repmgrd", line))
+    cause = cause_of(Diagnostician(rules_of("repmgr")), [], LogExcerpt(s(30), "n2", "repmgrd", line))
     assert cause.sentence == f"No standby was promoted, because {reason}."

@@ -11,7 +11,7 @@ from outlast._internal.drill.run.cause_rules import diagnostician_for, rules_of
 from outlast._internal.lab.interfaces.registry import system_names
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.causes.consistency import explained_consistently
-from outlast._internal.results.history.history import Said
+from outlast._internal.results.history.history import LogExcerpt
 from outlast._internal.results.history.store import RunDocument
 
 OUTAGE = Finding(
@@ -52,7 +52,7 @@ def causes_on_repmgr(findings, *lines):
     probes = [seen(0, "n1", "primary", 1), seen(0, "n2", "standby", 1), seen(39.5, "n2", "primary", 2)]
     rows = [*steady(0, 20), *refused(20, 40), *steady(40, 45, start=500)]
     story = Story(rows, faults=[fault(20, "net_partition")], observations=probes, end=45)
-    history = replace(story.history(), said=tuple(Said(s(39), "n2", "repmgrd", line) for line in lines))
+    history = replace(story.history(), said=tuple(LogExcerpt(s(39), "n2", "repmgrd", line) for line in lines))
     cluster = to_document(load_cluster("repmgr-witness", ["repmgr.primary_visibility_consensus=off"]))
     drill = to_document(load_drill("witness-sees-primary"))
     document = RunDocument("d", "repmgr", "default", 1, "", "", cluster=cluster, drill=drill)

@@ -23,7 +23,7 @@ from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.checkers.causes.cause import Cause
 from outlast._internal.results.checkers.causes.diagnosis import Diagnostician
 from outlast._internal.results.checkers.causes.rules import CauseRule, LinePattern
-from outlast._internal.results.history.history import History, Said
+from outlast._internal.results.history.history import History, LogExcerpt
 from outlast._internal.results.history.lateness import Lateness
 from outlast._internal.results.history.store import RunDocument, load_run
 from outlast._internal.results.report.html import write_page
@@ -34,10 +34,10 @@ DOCUMENT = RunDocument("d", "patroni", "fast", 1, "outlast drill d", "2026-01-02
 DEMOTION = "INFO: demoting self because DCS is not accessible and I was a leader"
 PANIC = '[84] PANIC:  could not write to log file "<b>0001</b>" at offset 8: No space left on device'
 RESTART = "INFO: starting primary after failure"
-ECHO = Said(s(21), "n1", "postgresql", "[9] FATAL:  the database system is starting up", 66, s(39))
+ECHO = LogExcerpt(s(21), "n1", "postgresql", "[9] FATAL:  the database system is starting up", 66, s(39))
 
 
-def outage(*said: Said) -> History:
+def outage(*said: LogExcerpt) -> History:
     """Return a run in which n1 takes no writes from 20 s to 40 s, and is then the primary again."""
     probes = [seen(0, "n1", "primary", 1), seen(20.2, "n1", "", 0), seen(39.9, "n1", "primary", 1)]
     rows = [*steady(0, 20), *refused(20, 40), *steady(40, 45, start=500)]
@@ -50,7 +50,9 @@ def cause_of(history: History) -> Cause:
 
 
 def disk_full() -> History:
-    return outage(Said(s(20), "n1", "postgresql", PANIC), ECHO, Said(s(22), "n1", "patroni", RESTART))
+    return outage(
+        LogExcerpt(s(20), "n1", "postgresql", PANIC), ECHO, LogExcerpt(s(22), "n1", "patroni", RESTART)
+    )
 
 
 def judged(history: History, folder: Path) -> RunResult:
@@ -79,12 +81,14 @@ def test_the_one_decisive_line_is_quoted_and_its_echoes_are_not() -> None:
 def test_a_demotion_is_the_cause_only_on_the_primary_and_when_the_outage_begins(
     at_s: float, node: str, rule: str | None
 ) -> None:
-    assert cause_of(outage(Said(s(at_s), node, "patroni", DEMOTION))).rule == rule
+    assert cause_of(outage(LogExcerpt(s(at_s), node, "patroni", DEMOTION))).rule == rule
 
 
 def test_without_a_rule_the_cause_is_not_identified_and_the_first_errors_are_shown() -> None:
-    earlier = Said(s(3), "n1", "patroni", "ERROR: long before")
-    cause = cause_of(outage(ECHO, earlier, Said(s(20), "n1", "postgresql", "[9] PANIC:  something new")))
+    earlier = LogExcerpt(s(3), "n1", "patroni", "ERROR: long before")
+    cause = cause_of(
+        outage(ECHO, earlier, LogExcerpt(s(20), "n1", "postgresql", "[9] PANIC:  something new"))
+    )
     assert (cause.rule, cause.step, cause.remedy) == (None, "detection", None)
     assert [(line.at_s, line.times) for line in cause.lines] == [(20, 1), (21, 66)]
 
@@ -96,7 +100,7 @@ def test_a_wait_must_last_to_explain_an_outage_and_longer_to_rule_out_overload(
     until_s: float, is_cause: bool, is_permanent: bool
 ) -> None:
     text = "the shutdown waits for: postgres: walsender cdc appdb 10.0.0.9(4711) START_REPLICATION"
-    cause = cause_of(outage(Said(s(21), "n1", "processes", text, 2, s(until_s))))
+    cause = cause_of(outage(LogExcerpt(s(21), "n1", "processes", text, 2, s(until_s))))
     assert ('"cdc appdb 10.0.0.9(4711)"' in cause.sentence, cause.permanent) == (is_cause, is_permanent)
 
 
@@ -104,7 +108,9 @@ def test_a_wait_must_last_to_explain_an_outage_and_longer_to_rule_out_overload(
 def test_a_probe_that_times_out_during_an_outage_is_not_taken_for_a_restart(
     silent_s: float, rule: str | None
 ) -> None:
-    history = outage(Said(s(21), "n1", "processes", "a commit waits for a synchronous standby", 18, s(39)))
+    history = outage(
+        LogExcerpt(s(21), "n1", "processes", "a commit waits for a synchronous standby", 18, s(39))
+    )
     probes = (
         seen(0, "n1", "primary", 1),
         seen(silent_s, "n1", "", 0),
@@ -152,7 +158,7 @@ def test_every_system_has_rules_and_their_sentences_can_be_filled_in(system: str
 def test_overload_does_not_excuse_a_cause_that_it_cannot_produce(tmp_path: Path) -> None:
     samples = tuple((s(second), float(second), 0.0) for second in range(46))
     busy = Lateness(samples=samples, lags=((s(40), 19.0),))
-    demoted = outage(Said(s(20), "n1", "patroni", DEMOTION))
+    demoted = outage(LogExcerpt(s(20), "n1", "patroni", DEMOTION))
     verdicts = [
         judged(replace(history, lateness=busy), tmp_path).document.findings[0]["verdict"]
         for history in (demoted, disk_full())
@@ -178,7 +184,7 @@ def test_every_report_of_a_stored_run_has_the_cause_then_the_lines_then_the_reme
 
 def test_a_stored_finding_that_only_the_live_cluster_could_make_gets_its_cause_offline() -> None:
     gone = "could not receive data from WAL stream: ERROR:  requested WAL segment 01 has already been removed"
-    history = outage(Said(s(30), "n2", "postgresql", gone, 9, s(60)))
+    history = outage(LogExcerpt(s(30), "n2", "postgresql", gone, 9, s(60)))
     history = replace(history, observations=(*history.observations, seen(60, "n2", "standby", 1)))
     finding = Finding("recovery", Verdict.FAIL, "last seen: n2 is not streaming")
     stored = {"name": finding.name, "verdict": "fail", "summary": finding.summary}

@@ -13,7 +13,7 @@ from outlast._internal.base.config.formats.yaml import parse_yaml
 from outlast._internal.drill.run.cause_rules import diagnostician_for
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.causes.cause import Cause
-from outlast._internal.results.history.history import FaultRecord, Said
+from outlast._internal.results.history.history import FaultRecord, LogExcerpt
 from outlast._internal.results.history.store import RunDocument
 
 INCIDENTS = cast(
@@ -33,7 +33,7 @@ def cause_of(incident: dict[str, Any], later_s: float = 0.0) -> Cause:
     ]
     story = Story([Row(1, at_s, node=node, timeline=timeline)], faults=faults, observations=probes)
     said = tuple(
-        Said(s(first + later_s), member, log, text, last_ns=s(last + later_s))
+        LogExcerpt(s(first + later_s), member, log, text, last_ns=s(last + later_s))
         for first, last, member, log, text in incident["lines"]
     )
     history = replace(story.history(), said=said, end_ns=s(incident["end_s"]))

@@ -21,7 +21,7 @@ from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.results.checkers.availability.outage import Outage
 from outlast._internal.results.checkers.causes.cause import Cause
 from outlast._internal.results.history.assessment import FindingKind
-from outlast._internal.results.history.history import FaultRecord, History, Said
+from outlast._internal.results.history.history import FaultRecord, History, LogExcerpt
 from outlast._internal.results.history.store import RunDocument, load_run
 from outlast._internal.results.report.html import write_page
 from outlast._internal.results.report.terminal import print_run
@@ -31,15 +31,15 @@ LOST_RACE = "INFO: following a different leader because i am not the healthiest 
 NOFAILOVER = "INFO: following a different leader because I am not allowed to promote"
 
 
-def line(node: str, text: str, first_s: float = 40, last_s: float = 59) -> Said:
-    return Said(s(first_s), node, "patroni", text, last_ns=s(last_s))
+def line(node: str, text: str, first_s: float = 40, last_s: float = 59) -> LogExcerpt:
+    return LogExcerpt(s(first_s), node, "patroni", text, last_ns=s(last_s))
 
 
-def assigned(names: str, at_s: float) -> Said:
+def assigned(names: str, at_s: float) -> LogExcerpt:
     return line("n1", f"INFO: Synchronous standby status assigned to [{names}]", at_s, at_s)
 
 
-def primary_lost(*said: Said, healed_s: float = 60) -> History:
+def primary_lost(*said: LogExcerpt, healed_s: float = 60) -> History:
     """Return a run in which n1 loses power at 20 s, and neither n2 nor n3 takes over until the end at 60 s."""
     probes = [seen(0, "n1", "primary", 1), seen(20.2, "n1", "", 0)]
     probes += [seen(at_s, node, "standby", 1) for at_s in (0, 50) for node in ("n2", "n3")]
@@ -90,7 +90,7 @@ def test_a_lost_race_without_a_logged_reason_is_unknown() -> None:
         ([assigned("'third'", 1)], "third", "unknown"),
     ],
 )
-def test_only_the_latest_synchronous_set_counts(changes: list[Said], member: str, reason: str) -> None:
+def test_only_the_latest_synchronous_set_counts(changes: list[LogExcerpt], member: str, reason: str) -> None:
     history = primary_lost(*changes, line("n3", LOST_RACE))
     assert reasons(cause_of(history, sync="on", **{"member.n3": member}))["n3"] == reason
 

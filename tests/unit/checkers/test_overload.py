@@ -15,7 +15,7 @@ from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.checkers.durability.lost_writes import LostWrites
 from outlast._internal.results.checkers.durability.replicas_equal import ReplicasEqual
 from outlast._internal.results.checkers.durability.split_brain import SplitBrain
-from outlast._internal.results.checkers.overload import AsPlanned, excused, figures, too_busy
+from outlast._internal.results.checkers.overload import AsPlanned, figures, invalidate_if_overloaded, too_busy
 from outlast._internal.results.history.history import FaultRecord, History, NodeObservation
 from outlast._internal.results.history.lateness import Lateness
 from outlast._internal.results.history.op import UNSENT, Outcome
@@ -39,7 +39,7 @@ OUT = Story([*steady(0, 3), *refused(3, 9), *steady(9, 10, start=100)], faults=[
 
 
 def judged(finding: Finding, lateness: Lateness | None) -> Finding:
-    return excused(finding, lateness, OUT.faults, OUT.start_ns, OUT)
+    return invalidate_if_overloaded(finding, lateness, OUT.faults, OUT.start_ns, OUT)
 
 
 def test_an_outage_over_its_limit_on_a_busy_machine_is_invalid_with_the_figures() -> None:
@@ -166,7 +166,10 @@ def test_a_burst_of_overload_explains_only_the_errors_within_it(errors_at, verdi
     errors = [op for at in errors_at for op in refused(at, at + 0.1)]
     history = replace(Story([*steady(0, 20), *errors]).history(), end_ns=s(20))
     found = ErrorsOutside("write_errors", ("append",)).check(history, 0)
-    assert excused(found, watched(0.9, quiet_until=15), (), history.start_ns, history).verdict is verdict
+    assert (
+        invalidate_if_overloaded(found, watched(0.9, quiet_until=15), (), history.start_ns, history).verdict
+        is verdict
+    )
 
 
 def test_the_figures_are_those_of_the_whole_run() -> None:

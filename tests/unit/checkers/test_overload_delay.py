@@ -10,7 +10,12 @@ from histories import Row, Story, fault, refused, s, seen, steady
 
 from outlast._internal.results.checkers.availability.outage import Outage
 from outlast._internal.results.checkers.base import Finding, Verdict
-from outlast._internal.results.checkers.overload import TOO_BUSY, excused, outage_grace_s, unsent_share
+from outlast._internal.results.checkers.overload import (
+    TOO_BUSY,
+    invalidate_if_overloaded,
+    outage_grace_s,
+    unsent_share,
+)
 from outlast._internal.results.history.connections import ConnectionAttempt
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.lateness import Lateness
@@ -26,7 +31,7 @@ def busy(share: float, until_s: int = 60) -> Lateness:
 
 
 def judged(finding: Finding, lateness: Lateness, history: History = RUN) -> Finding:
-    return excused(finding, lateness, history.faults, history.start_ns, history)
+    return invalidate_if_overloaded(finding, lateness, history.faults, history.start_ns, history)
 
 
 def outage(seconds: float, limit: float, *, ends: bool = True) -> Finding:
@@ -155,7 +160,10 @@ def test_promotions_are_weighed_against_the_fault_and_the_managers_timeouts(
     faults = (replace(fault(3), healed_ns=s(3 + fault_s)),)
     history = replace(RUN, faults=faults, observations=(seen(0, "n1", "primary", 1),))
     finding = Finding(name, FAIL, "", value, limit, at_least=limit > 0)
-    assert excused(finding, busy(share), faults, history.start_ns, history, model_s=26).verdict is verdict
+    assert (
+        invalidate_if_overloaded(finding, busy(share), faults, history.start_ns, history, model_s=26).verdict
+        is verdict
+    )
 
 
 @pytest.mark.parametrize(("factor", "verdict"), [(2.0, INVALID), (6.0, FAIL)])

@@ -8,7 +8,7 @@ import pytest
 from histories import ops
 
 from outlast._internal.base.units import NS_PER_S
-from outlast._internal.results.checkers.availability.rejoin import Rejoin, last_healing_ns, whole_again_s
+from outlast._internal.results.checkers.availability.rejoin import Rejoin, healthy_again_s, last_healing_ns
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.history.history import FaultRecord, History, NodeObservation
 
@@ -95,9 +95,9 @@ def test_a_rejoin_interrupted_by_the_next_fault_is_timed_from_that_faults_healin
 
 def test_the_cluster_is_healthy_again_when_the_last_node_follows() -> None:
     history = told(*BEFORE, *LATER, *follows(7.5))
-    assert whole_again_s(history) == 2.5
-    assert whole_again_s(told(*BEFORE, *LATER)) is None
-    assert whole_again_s(replace(history, faults=())) is None
+    assert healthy_again_s(history) == 2.5
+    assert healthy_again_s(told(*BEFORE, *LATER)) is None
+    assert healthy_again_s(replace(history, faults=())) is None
 
 
 def test_the_verdict_is_unknown_if_no_node_has_to_rejoin() -> None:
@@ -121,8 +121,8 @@ def test_there_is_no_recovery_time_if_the_last_fault_was_never_healed() -> None:
     """In a soak whose last failover never recovered, the time of an earlier recovery must not be reported."""
     history = told(*BEFORE, *LATER, *follows(7.5))
     assert last_healing_ns(history.faults) == 5 * NS_PER_S
-    assert whole_again_s(history) is not None
+    assert healthy_again_s(history) is not None
     never = replace(history.faults[0], started_ns=6 * NS_PER_S, healed_ns=None)
     faults = (*history.faults, never)
     assert last_healing_ns(faults) is None
-    assert whole_again_s(replace(history, faults=faults)) is None
+    assert healthy_again_s(replace(history, faults=faults)) is None

@@ -11,7 +11,7 @@ from outlast._internal.postgres.servers import foreign_cluster
 from outlast._internal.postgres.servers.failover_cost import failovers
 from outlast._internal.postgres.servers.foreign_cluster import describe
 from outlast._internal.postgres.servers.inspection import SeenSlot, SeenStandby, Survey
-from outlast._internal.postgres.servers.remote_probe import ServerSighting
+from outlast._internal.postgres.servers.remote_probe import ProbedServer
 from outlast._internal.postgres.servers.views import ServerView
 
 MIB = 1024**2
@@ -109,28 +109,24 @@ def test_the_worst_lag_among_the_samples_counts() -> None:
 
 
 def test_no_standby_no_primary_and_two_primaries_are_reported() -> None:
-    alone = describe(("a:1",), [ServerSighting("a", 1, primary())], None)
+    alone = describe(("a:1",), [ProbedServer("a", 1, primary())], None)
     assert (alone.ready, alone.failover.to) == (True, None)
     assert "restore from backup" in alone.failover.why
-    headless = describe(("b:1",), [ServerSighting("b", 1, follower())], None)
+    headless = describe(("b:1",), [ProbedServer("b", 1, follower())], None)
     assert (headless.ready, headless.primary) == (False, None)
     assert "replicate from 10.0.0.1:5432" in headless.missing
-    split = describe(
-        ("a:1", "c:1"), [ServerSighting("a", 1, primary()), ServerSighting("c", 1, primary())], None
-    )
+    split = describe(("a:1", "c:1"), [ProbedServer("a", 1, primary()), ProbedServer("c", 1, primary())], None)
     assert not split.ready
     assert "several servers accept writes" in split.missing
     other = replace(follower(), system_id="8")
-    strangers = describe(
-        ("a:1", "b:1"), [ServerSighting("a", 1, primary()), ServerSighting("b", 1, other)], None
-    )
+    strangers = describe(("a:1", "b:1"), [ProbedServer("a", 1, primary()), ProbedServer("b", 1, other)], None)
     assert any("different clusters" in remark for remark in strangers.remarks)
 
 
 def test_a_standby_that_does_not_answer_is_shown_as_its_primary_sees_it() -> None:
     found = describe(
         ("a:1", "b:1"),
-        [ServerSighting("a", 1, primary(standby("b", MIB))), ServerSighting("b", 1, None, "refused")],
+        [ProbedServer("a", 1, primary(standby("b", MIB))), ProbedServer("b", 1, None, "refused")],
         None,
     )
     assert {node.name: (node.state, node.healthy) for node in found.nodes} == {
@@ -157,25 +153,23 @@ def test_a_standby_that_does_not_answer_is_shown_as_its_primary_sees_it() -> Non
     ],
 )
 def test_risky_settings_get_a_remark(found: Survey, words: str) -> None:
-    assert any(
-        words in remark for remark in describe(("a:1",), [ServerSighting("a", 1, found)], None).remarks
-    )
+    assert any(words in remark for remark in describe(("a:1",), [ProbedServer("a", 1, found)], None).remarks)
 
 
 def test_a_disconnected_standby_is_not_taken_for_another_at_its_address() -> None:
     surveys = primary(standby("c")), follower(upstream=None), follower(calls_itself="c")
-    found = describe((), [ServerSighting("10.0.0.2", port, one) for port, one in enumerate(surveys, 1)], None)
+    found = describe((), [ProbedServer("10.0.0.2", port, one) for port, one in enumerate(surveys, 1)], None)
     assert [(one.name, one.state) for one in found.nodes[1:]] == [("b", "not streaming"), ("c", "streaming")]
 
 
 def test_a_receiver_without_a_sender_is_not_healthy() -> None:
-    found = describe((), [ServerSighting("a", 1, primary()), ServerSighting("b", 1, follower())], None)
+    found = describe((), [ProbedServer("a", 1, primary()), ProbedServer("b", 1, follower())], None)
     assert found.missing == "b is not confirmed by the primary"
 
 
 async def test_the_second_sample_is_of_the_primary_on_the_newest_timeline(monkeypatch) -> None:
     promoted = replace(primary(), view=ServerView(False, 2, 99 * MIB))
-    seen = [ServerSighting("old", 1, primary()), ServerSighting("new", 1, promoted)]
+    seen = [ProbedServer("old", 1, primary()), ProbedServer("new", 1, promoted)]
     hosts = [{"host": "old", "port": "1"}, {"host": "new", "port": "1"}]
     monkeypatch.setattr(foreign_cluster, "ask", ask := AsyncMock())
     monkeypatch.setattr(foreign_cluster, "RATE_LOOK_S", 0)

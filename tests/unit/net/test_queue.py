@@ -8,7 +8,7 @@ import statistics
 from hypothesis import given
 from hypothesis import strategies as st
 
-from outlast._internal.lab.net.queue import Wander, flip_a_bit
+from outlast._internal.lab.net.queue import SmoothJitter, flip_a_bit
 
 MS = 1_000_000
 
@@ -22,7 +22,7 @@ MS = 1_000_000
 def test_jitter_stays_in_range_and_never_reorders_packets(
     delay: int, jitter: int, gaps: list[int], seed: int
 ) -> None:
-    wander = Wander(delay * MS, jitter * MS, random.Random(seed))
+    wander = SmoothJitter(delay * MS, jitter * MS, random.Random(seed))
     now, last_due = 10**12, 0
     for gap in gaps:
         now += gap * MS
@@ -34,7 +34,7 @@ def test_jitter_stays_in_range_and_never_reorders_packets(
 
 
 def test_jitter_is_spread_around_the_mean_delay() -> None:
-    wander = Wander(50 * MS, 20 * MS, random.Random(1))
+    wander = SmoothJitter(50 * MS, 20 * MS, random.Random(1))
     delays = [wander.delay_ns(10**12 + place * MS) / MS for place in range(20_000)]
     assert 48 < statistics.fmean(delays) < 52
     assert min(delays) < 33
@@ -42,7 +42,7 @@ def test_jitter_is_spread_around_the_mean_delay() -> None:
 
 
 def test_without_jitter_the_delay_is_what_was_asked_for() -> None:
-    wander = Wander(50 * MS, 0, random.Random(1))
+    wander = SmoothJitter(50 * MS, 0, random.Random(1))
     assert {wander.delay_ns(now) for now in range(0, 10**9, 10**7)} == {50 * MS}
 
 

@@ -19,14 +19,14 @@ from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.run.cause_rules import rules_of
 from outlast._internal.drill.run.collected_logs import collect_logs
-from outlast._internal.drill.run.log_excerpts import SAID_MAX, TEXT_CHARS_MAX, what_was_said
+from outlast._internal.drill.run.log_excerpts import SAID_MAX, TEXT_CHARS_MAX, notable_log_lines
 from outlast._internal.drill.run.node_logs import LOG_BYTES_MAX, store_logs
 from outlast._internal.lab.interfaces.remote import CollectedLogs
 from outlast._internal.results.checkers.availability.outage import Outage
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.checkers.causes.rules import CauseRule, LinePattern
 from outlast._internal.results.checkers.log_evidence import quoted
-from outlast._internal.results.history.history import Said
+from outlast._internal.results.history.history import LogExcerpt
 from outlast._internal.results.history.op import Outcome
 from outlast._internal.results.history.store import RunDocument, load_run, save_run
 from outlast._internal.results.report.html.page import run_page
@@ -66,7 +66,7 @@ def test_relevant_log_lines_are_kept_once_with_their_time_and_count(
         logs[name].write_text("\n".join(lines))
     wall_ns = time.time_ns() - now_ns()
     start = int(at.timestamp()) * NS_PER_S - wall_ns
-    found = what_was_said(cluster_of(logs, monkeypatch), start - NS_PER_S // 2, start + NS_PER_S)
+    found = notable_log_lines(cluster_of(logs, monkeypatch), start - NS_PER_S // 2, start + NS_PER_S)
     assert [(said.log, said.text, said.times) for said in found] == [
         ("pg_autoctl", "17 INFO  the keeper is in state report_lsn", 1),
         ("patroni", REFUSAL, 3),
@@ -74,18 +74,18 @@ def test_relevant_log_lines_are_kept_once_with_their_time_and_count(
         ("etcd", "WARN: lost leader", 1),
     ]
     assert found[1].at_ns == pytest.approx(start + 123_000_000, abs=5_000_000)
-    assert what_was_said(cluster_of(logs, monkeypatch), start - 9 * NS_PER_S, start - NS_PER_S) == ()
+    assert notable_log_lines(cluster_of(logs, monkeypatch), start - 9 * NS_PER_S, start - NS_PER_S) == ()
 
 
 def collected(
     log: str, lines: list[tuple[int, str]], folder: Path, monkeypatch: pytest.MonkeyPatch
-) -> list[Said]:
+) -> list[LogExcerpt]:
     """Return what is kept of a log whose lines start at the given offsets into a run that began 100 s ago."""
     began = datetime.now(UTC) - timedelta(seconds=100)
     path = folder / log
     path.write_text("\n".join(written(began + timedelta(seconds=at), "", text) for at, text in lines))
     cluster = cluster_of({log: path}, monkeypatch)
-    return list(what_was_said(cluster, now_ns() - 200 * NS_PER_S, now_ns(), rules=rules_of("patroni")))
+    return list(notable_log_lines(cluster, now_ns() - 200 * NS_PER_S, now_ns(), rules=rules_of("patroni")))
 
 
 def test_a_decisive_line_is_kept_behind_and_before_any_number_of_others(
@@ -130,7 +130,10 @@ def test_only_the_end_of_a_long_log_is_stored_and_marked_as_truncated(
 
 
 def test_an_outage_without_a_promotion_quotes_its_reason_and_so_does_the_page(tmp_path: Path) -> None:
-    said = (Said(s(1), "n1", "patroni", "WARNING: early"), Said(s(4), "n2", "patroni", REFUSAL, 30))
+    said = (
+        LogExcerpt(s(1), "n1", "patroni", "WARNING: early"),
+        LogExcerpt(s(4), "n2", "patroni", REFUSAL, 30),
+    )
     asked = [Row(500 + number, 3.1 + number, outcome=Outcome.FAIL) for number in range(56)]
     history = replace(Story([*steady(0, 3), *asked], faults=[fault(3)], end=60).history(), said=said)
     finding = quoted(Outage("append", 10).check(history, 0), history)
@@ -150,7 +153,9 @@ def test_the_last_change_of_the_synchronous_set_before_the_workload_is_kept(
     (tmp_path / "log").write_text("\n".join(written(at, ",123", f" {text}") for text in [*texts, REFUSAL]))
     pattern = LinePattern("patroni", re.compile("status assigned"), at="latest")
     cluster = cluster_of({"patroni": tmp_path / "log"}, monkeypatch)
-    found = what_was_said(cluster, now_ns() - NS_PER_S, now_ns(), rules=[CauseRule("r", (), "", (pattern,))])
+    found = notable_log_lines(
+        cluster, now_ns() - NS_PER_S, now_ns(), rules=[CauseRule("r", (), "", (pattern,))]
+    )
     assert [line.text for line in found] == texts[1:]
 
 
@@ -169,7 +174,9 @@ def test_lines_without_a_date_are_kept_across_midnight(
     )
     log = tmp_path / "log"
     log.write_text("23:50:00 ERROR too early\n23:59:50 ERROR before\n00:00:10 ERROR after\n")
-    found = what_was_said(cluster_of({"pg_autoctl": log}, monkeypatch), now_ns() - 60 * NS_PER_S, now_ns())
+    found = notable_log_lines(
+        cluster_of({"pg_autoctl": log}, monkeypatch), now_ns() - 60 * NS_PER_S, now_ns()
+    )
     assert [line.text for line in found] == ["ERROR before", "ERROR after"]
 
 
@@ -179,7 +186,7 @@ async def test_collected_lines_events_and_notes_are_redacted(
     text, log = f"cannot log in with {PASSWORD}", tmp_path / "patroni.log"
     log.write_text(written(datetime.fromtimestamp(time.time(), UTC), "", f" {text}"))
     cluster = cluster_of({"patroni": log}, monkeypatch)
-    event = Said(now_ns(), "pg-node-2", "Warning", text)
+    event = LogExcerpt(now_ns(), "pg-node-2", "Warning", text)
     cluster.collect_logs = AsyncMock(return_value=CollectedLogs((event,), (text,)))
     notes = await collect_logs(cluster, tmp_path, now_ns() - 60 * NS_PER_S, ())
     assert str(notes).count("cannot log in with REDACTED") == 3

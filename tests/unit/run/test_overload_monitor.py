@@ -17,7 +17,7 @@ from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.run.checks import Terms, make_checkers
 from outlast._internal.drill.run.drill import OUTLAST_S, STEP_DOWN_NS, outlast_outage
 from outlast._internal.drill.run.load import Load
-from outlast._internal.drill.run.overload_monitor import OwnWatch
+from outlast._internal.drill.run.overload_monitor import OverloadMonitor
 from outlast._internal.results.checkers.availability.outage import Outage
 from outlast._internal.results.history.history import FaultRecord
 from outlast._internal.results.history.lateness import Lateness
@@ -36,7 +36,7 @@ def kernel(proc: Path, *, pressure_us: int | None, stolen: int = 0, running: int
 
 
 async def test_pressure_and_steal_time_are_sampled_at_the_start_and_the_end(tmp_path: Path) -> None:
-    watch = OwnWatch(kernel(tmp_path, pressure_us=1_000_000))
+    watch = OverloadMonitor(kernel(tmp_path, pressure_us=1_000_000))
     ticks = os.sysconf("SC_CLK_TCK") * (os.cpu_count() or 1)
     async with watch.running():
         kernel(tmp_path, pressure_us=3_500_000, stolen=2 * ticks)
@@ -47,7 +47,7 @@ async def test_pressure_and_steal_time_are_sampled_at_the_start_and_the_end(tmp_
 async def test_without_psi_the_run_queue_length_gives_the_pressure(
     tmp_path: Path,
 ) -> None:
-    watch = OwnWatch(kernel(tmp_path, pressure_us=None, running=1000))
+    watch = OverloadMonitor(kernel(tmp_path, pressure_us=None, running=1000))
     async with watch.running():
         pass
     (start_ns, _, _), (end_ns, wanted_s, _) = watch.lateness().samples
@@ -55,7 +55,7 @@ async def test_without_psi_the_run_queue_length_gives_the_pressure(
 
 
 async def test_a_blocked_event_loop_is_recorded(tmp_path: Path) -> None:
-    watch = OwnWatch(kernel(tmp_path, pressure_us=0))
+    watch = OverloadMonitor(kernel(tmp_path, pressure_us=0))
     async with watch.running():
         await until_async(lambda: watch.ticks > 0, "a first tick")
         began = now_ns()
@@ -112,7 +112,7 @@ async def test_on_an_overloaded_machine_an_outage_gets_more_time_to_end(share: f
     now = now_ns()
     load = Acks(now - int((1 + OUTLAST_S) * NS_PER_S), now + STEP_DOWN_NS)
     samples = tuple((now + at * NS_PER_S, share * (at + 10), 0.0) for at in range(-10, 1))
-    watch = Mock(OwnWatch, lateness=lambda: Lateness(samples))
+    watch = Mock(OverloadMonitor, lateness=lambda: Lateness(samples))
     await outlast_outage(cast(Load, load), (Outage(limit=1.0),), healed(now), 30.0, watch)
     assert (load.asked > 1) is waits
 

@@ -38,7 +38,7 @@ from outlast._internal.results.checkers.availability.replay_lag import ReplayLag
 from outlast._internal.results.checkers.availability.unexpected_errors import ErrorsOutside
 from outlast._internal.results.checkers.availability.windows import recovery_windows
 from outlast._internal.results.checkers.base import Finding, Verdict
-from outlast._internal.results.checkers.overload import excused
+from outlast._internal.results.checkers.overload import invalidate_if_overloaded
 from outlast._internal.results.history.formats.events import EventPairer
 from outlast._internal.results.history.history import (
     FaultRecord,
@@ -300,7 +300,7 @@ def test_overload_excuses_a_slow_soak_but_not_an_interrupted_one() -> None:
     found = counted(
         ran_s=31.0, ended=INTERRUPTED, ill=("n2",), validations=[(20.0, EQUAL)], faults=[failover(20, 25)]
     )
-    verdicts = {name: excused(one, busy, (), s(0)).verdict for name, one in found.items()}
+    verdicts = {name: invalidate_if_overloaded(one, busy, (), s(0)).verdict for name, one in found.items()}
     assert verdicts.pop("ended_early") is Verdict.FAIL
     assert verdicts.pop("validations_unequal") is Verdict.PASS
     assert set(verdicts.values()) == {Verdict.INVALID}

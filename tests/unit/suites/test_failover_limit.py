@@ -64,7 +64,11 @@ async def test_overload_excuses_a_slow_failover_only_if_the_timeouts_could_meet_
     with (
         patch.object(SuiteLabs, "cluster", AsyncMock(return_value=Mock(spec=["spec"]))),
         patch.object(suite_module, "wait_until_ready", AsyncMock()),
-        patch.object(suite_module, "excused", lambda finding, *_: replace(finding, verdict=Verdict.INVALID)),
+        patch.object(
+            suite_module,
+            "invalidate_if_overloaded",
+            lambda finding, *_: replace(finding, verdict=Verdict.INVALID),
+        ),
     ):
         report = await run_suite(suite, RunRequest(seed=1, new_folder=lambda _name: tmp_path))
     (check,) = report.members[0].checks

@@ -74,7 +74,7 @@ def stage(monkeypatch):
         monkeypatch.setattr(module, "primary", AsyncMock(return_value="db1"))
     for module in (application, healthcare_checks):
         monkeypatch.setattr(module, "injected", lambda *_, **__: contextlib.nullcontext())
-    monkeypatch.setattr(toolkit, "whole", AsyncMock(return_value=0.0))
+    monkeypatch.setattr(toolkit, "wait_healthy", AsyncMock(return_value=0.0))
     monkeypatch.setattr(queries, "new_primary", AsyncMock(return_value=("db2", 0.0)))
     monkeypatch.setattr(queries, "replicas_equal", AsyncMock())
     cluster = Mock(HasLeaderRecord, model=SimpleNamespace(outage_s=1.0))

@@ -15,7 +15,7 @@ from outlast._internal.lab.interfaces.credentials import Credentials
 from outlast._internal.postgres.builds.install import PostgresInstall
 from outlast._internal.postgres.servers.views import ServerView, StandbyView
 from outlast._internal.systems.patroni import exporter, settings
-from outlast._internal.systems.patroni.servers import Look, PatroniServers
+from outlast._internal.systems.patroni.servers import PatroniProbeResult, PatroniServers
 from outlast._internal.systems.patroni.system import SYSTEM
 from outlast._internal.systems.patroni.watchdog import read_orders
 from outlast._internal.testing.fake_host import FakeHost
@@ -185,8 +185,8 @@ def test_tags_that_patroni_knows_are_accepted(spec: ClusterSpec) -> None:
     assert settings.illegal_tags(spec) == ""
 
 
-def look(lsn: int, *standbys: StandbyView, primary: bool = False) -> Look:
-    return Look(ServerView(not primary, 1, lsn), standbys, None)
+def look(lsn: int, *standbys: StandbyView, primary: bool = False) -> PatroniProbeResult:
+    return PatroniProbeResult(ServerView(not primary, 1, lsn), standbys, None)
 
 
 def standby(name: str, sync: str = "async", behind: int = 0) -> StandbyView:

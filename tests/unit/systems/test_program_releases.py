@@ -83,7 +83,7 @@ def test_a_repeated_failover_command_does_not_fence_a_primary_that_is_attached(
         return {"was_running": False, "running": False}
 
     monkeypatch.setattr(agent_protocol, "read_config", lambda _folder: config)
-    monkeypatch.setattr(agent_protocol, "tell", tell)
+    monkeypatch.setattr(agent_protocol, "call_agent", tell)
     Leadership(tmp_path).write(Record("b", 2, ()))
     (tmp_path / command.STATUS).write_text(status)
     with pytest.raises(agent_protocol.CommandError, match="failover aborted") if fenced else nullcontext():

@@ -9,7 +9,7 @@ from scripted_labs import Happening, report_of
 from outlast._internal.assess import assessor, result
 from outlast._internal.assess.cases import Confirmed, FailureCase, Proof, Suspicion, combination, grouped
 from outlast._internal.assess.experiment import Experiment
-from outlast._internal.assess.outcome import RunOutcome, Sighting, outcome_of
+from outlast._internal.assess.outcome import Occurrence, RunOutcome, outcome_of
 from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.config.loader import stored_drill
@@ -51,7 +51,9 @@ def experiment(name="a", faults=1, **traits):
 
 def run(*kinds, rules=(), **figures):
     usual = {"open_kinds": frozenset(), "acked": 100, "acked_lost": 0, "outage_s": 5.0}
-    return RunOutcome(seed=1, found={kind: Sighting(kind, rules=rules) for kind in kinds}, **usual | figures)
+    return RunOutcome(
+        seed=1, found={kind: Occurrence(kind, rules=rules) for kind in kinds}, **usual | figures
+    )
 
 
 def loss(count, *kinds, **figures):

@@ -10,7 +10,13 @@ from reports import run_of
 from outlast._internal.experiments.suites.expected import Expected, judged
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.fault_effects import FaultEffects, unless_unhealed
-from outlast._internal.results.checkers.overload import TOO_BUSY, AsPlanned, excused, too_busy, unsent_share
+from outlast._internal.results.checkers.overload import (
+    TOO_BUSY,
+    AsPlanned,
+    invalidate_if_overloaded,
+    too_busy,
+    unsent_share,
+)
 from outlast._internal.results.history.history import Ending
 from outlast._internal.results.history.lateness import Lateness
 from outlast._internal.results.history.op import UNSENT, Outcome
@@ -36,7 +42,7 @@ def outage(from_s, until_s, ended=True):
 @pytest.mark.parametrize(("share", "verdict"), [(0.5, "fail"), (0.6, "invalid")])
 def test_only_overload_during_an_outage_excuses_it(share, verdict):
     lateness = pressure(*[1] * 4, share, share, *[1] * 4)
-    assert excused(outage(3, 7), lateness, (), s(0)).verdict == verdict
+    assert invalidate_if_overloaded(outage(3, 7), lateness, (), s(0)).verdict == verdict
 
 
 def test_pressure_from_a_fault_is_not_overload():

@@ -105,7 +105,7 @@ async def test_recovery_reports_what_is_missing_and_starts_no_excused_member(mon
     hosts = {name: SimpleNamespace(name=name, is_on=name != "off") for name in ("stopped", "off", "excused")}
     cluster = SimpleNamespace(spec=SimpleNamespace(members=hosts.values), lab=SimpleNamespace(hosts=hosts))
     monkeypatch.setattr(conclude, "start_stopped", start := AsyncMock())
-    monkeypatch.setattr(conclude, "wait_until_whole", AsyncMock(side_effect=ClusterError("no primary")))
+    monkeypatch.setattr(conclude, "wait_until_healthy", AsyncMock(side_effect=ClusterError("no primary")))
     faults = [replace(fault(1, target="excused"), permanent=True)]
     assert await conclude.recover(cluster, 1, faults) == (None, "no primary")
     start.assert_awaited_once_with(cluster, "stopped")

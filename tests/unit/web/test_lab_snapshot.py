@@ -112,5 +112,5 @@ async def test_the_leader_of_a_system_without_postgresql_is_shown_as_its_primary
     monkeypatch.setattr(lookup, "attach", lambda *_: SimpleNamespace(spec=load_cluster("streaming")))
     watch = LabWatch("lab", lambda *_: None)
     watch._begin(cluster)
-    await watch._look_slowly(cluster)
+    await watch._poll_members(cluster)
     assert (watch.scene.primary, watch.scene.trouble) == (leader, trouble)

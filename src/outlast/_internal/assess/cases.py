@@ -119,7 +119,7 @@ class Attempt:
 
 
 @dataclass(frozen=True, slots=True)
-class _WholeFix:
+class _CombinedFix:
     """The recommended change, and the parts of it that are meant for one failure's findings."""
 
     change: Remedy
@@ -150,7 +150,7 @@ class FailureCase:
         self.remedied = remedied
         self._trials: dict[tuple[str, ...], Trial | str] = {}
         self._remedies: dict[FindingKind, Sequence[Remedy]] = {}
-        self.fix: _WholeFix | None = None
+        self.fix: _CombinedFix | None = None
         # The next three attributes belong to the whole assessment, so only its first FailureCase uses them. They
         # hold the corrections from the configuration review, the precautionary settings to add to any fix, and the
         # rounds of runs that test each proposed fix.
@@ -160,7 +160,7 @@ class FailureCase:
 
     def set_fix(self, change: Remedy | None, parts: Mapping[FindingKind, Remedy]) -> None:
         """Record the recommended change, if there is one, and its parts for this failure's findings."""
-        self.fix = None if change is None else _WholeFix(change, parts)
+        self.fix = None if change is None else _CombinedFix(change, parts)
 
     @property
     def is_essential(self) -> bool:
@@ -398,7 +398,7 @@ class Confirmed:
         for outcome in trial.outcomes:
             if objection := self.case.lost_recovery(trial.experiment) or self._objection(outcome):
                 return Attempt(Proof.FAILED, objection, trial, outcome)
-        doubts = [self._doubt(outcome, trial.experiment) for outcome in trial.outcomes]
+        doubts = [self._inconclusive_reason(outcome, trial.experiment) for outcome in trial.outcomes]
         clean, needed = doubts.count(""), self._clean_runs_needed
         if 0 < clean < needed and not trial.is_hopeless:
             result = f"it shows only sometimes, so {needed} clean runs are needed; there were {clean}"
@@ -431,7 +431,7 @@ class Confirmed:
             return f"Writes stopped for {outcome.outage_s:.1f} s; the limit is {limit_s:g} s"
         return ""
 
-    def _doubt(self, outcome: RunOutcome, experiment: Experiment) -> str:
+    def _inconclusive_reason(self, outcome: RunOutcome, experiment: Experiment) -> str:
         """Return why a run with a remedy does not show that the finding is gone, or ""."""
         if outcome.open_kinds & {self.kind, *DATA_KINDS}:
             return outcome.gap or "this finding is masked by another one"

@@ -39,7 +39,7 @@ _OF_THE_EXPERIMENT: Final = ("supervision", "fault_effects", "as_planned")
 
 
 @dataclass(frozen=True, slots=True)
-class Sighting:
+class Occurrence:
     """One occurrence of a finding, in one run.
 
     Attributes:
@@ -96,7 +96,7 @@ class RunOutcome:
     """
 
     seed: int
-    found: Mapping[FindingKind, Sighting] = field(default_factory=dict)
+    found: Mapping[FindingKind, Occurrence] = field(default_factory=dict)
     open_kinds: frozenset[FindingKind] = frozenset(FindingKind)
     gap: str = ""
     is_refused: bool = False
@@ -172,7 +172,7 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
     is_plain_loss = _is_plain_loss(losses, report) and FindingKind.TWO_WRITERS not in blamed
     return RunOutcome(
         seed=seed,
-        found={kind: _sighting(kind, check, report, experiment) for kind, check in blamed.items()},
+        found={kind: _occurrence(kind, check, report, experiment) for kind, check in blamed.items()},
         open_kinds=frozenset(
             kind for kind in FindingKind if kind not in blamed and (kind in unsettled or not is_valid)
         ),
@@ -358,7 +358,7 @@ def _loss_causes(check: Document) -> list[str]:
     return list(dict.fromkeys(cause for cause in causes if cause in CAUSES))
 
 
-def _sighting(kind: FindingKind, check: Document, report: Document, experiment: Experiment) -> Sighting:
+def _occurrence(kind: FindingKind, check: Document, report: Document, experiment: Experiment) -> Occurrence:
     cause = check.get("cause") or {}
     losses = _loss_causes(check)
     if cause.get("rule") or cause.get("step"):
@@ -366,7 +366,7 @@ def _sighting(kind: FindingKind, check: Document, report: Document, experiment: 
     else:
         sentence = f"A write was lost because {CAUSES[losses[0]]}." if losses else ""
     standbys = [standby["sentence"] for standby in cause.get("standbys", ())]
-    return Sighting(
+    return Occurrence(
         _summary(kind, check, report, experiment),
         " ".join(filter(None, [sentence, *standbys])),
         tuple(filter(None, [cause.get("rule"), *losses])),

@@ -11,7 +11,7 @@ from typing import Final
 
 from outlast._internal.assess import after_healing
 from outlast._internal.assess.experiment import Experiment, experiment_of
-from outlast._internal.assess.outcome import DATA_KINDS, RunOutcome, Sighting, outcome_of
+from outlast._internal.assess.outcome import DATA_KINDS, Occurrence, RunOutcome, outcome_of
 from outlast._internal.assess.timeline import Document, timeline_of
 from outlast._internal.base.wording import sentence
 from outlast._internal.experiments.campaigns.outcome import RunEnd
@@ -129,8 +129,8 @@ def _kind(check: Document) -> FindingKind | None:
 
 
 def _sightings(
-    failed: Sequence[Document], report: Document, usual: Mapping[FindingKind, Sighting]
-) -> dict[FindingKind, Sighting]:
+    failed: Sequence[Document], report: Document, usual: Mapping[FindingKind, Occurrence]
+) -> dict[FindingKind, Occurrence]:
     """Return the findings of the failed checks. Downtime is omitted if it has the same cause as a program error."""
     errors = [check for check in failed if _kind(check) is FindingKind.PROGRAM_ERROR]
     explained = {_cause(check).get("rule") for check in errors} - {None}
@@ -139,14 +139,14 @@ def _sightings(
         kind = _KINDS.get(check["name"])
         if kind and not (kind is FindingKind.SLOW_RECOVERY and _cause(check).get("rule") in explained):
             is_programs = (_cause(check).get("rule") or "").startswith(_PROGRAM_RULES)
-            own = _sighting([check], report)
+            own = _occurrence([check], report)
             found[kind] = own if is_programs else _of_cluster(usual.get(kind, own), check, report)
     if errors:
-        found[FindingKind.PROGRAM_ERROR] = _sighting(errors, report)
+        found[FindingKind.PROGRAM_ERROR] = _occurrence(errors, report)
     return found
 
 
-def _of_cluster(sighting: Sighting, check: Document, report: Document) -> Sighting:
+def _of_cluster(sighting: Occurrence, check: Document, report: Document) -> Occurrence:
     """Replace the advice of a finding for which no cause was found in the user's program.
 
     The usual advice is about cluster settings, which an assessment of a program does not propose.
@@ -164,9 +164,9 @@ def _of_cluster(sighting: Sighting, check: Document, report: Document) -> Sighti
     )
 
 
-def _sighting(checks: Sequence[Document], report: Document) -> Sighting:
+def _occurrence(checks: Sequence[Document], report: Document) -> Occurrence:
     causes = [_cause(check) for check in checks]
-    return Sighting(
+    return Occurrence(
         summary=_joined(_headline(check) or check["summary"] for check in checks),
         cause=_joined(cause.get("sentence") for cause in causes),
         rules=tuple(dict.fromkeys(cause["rule"] for cause in causes if cause.get("rule"))),

@@ -62,7 +62,7 @@ class Estimates:
 
 
 @dataclass(frozen=True, slots=True)
-class Wish:
+class PendingTrial:
     """A request for one more run of a trial, which is one drill with one configuration.
 
     Attributes:
@@ -125,7 +125,7 @@ def _stage(experiment: Experiment) -> _SharingStage:
     return _SharingStage.FAILS_OVER if drill.checks.get("leader_changes") else _SharingStage.HARMLESS
 
 
-def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:
+def wishes(cases: Sequence[FailureCase]) -> Iterator[PendingTrial]:
     """Yield the runs that are wanted now, the most valuable first. A trial may be running already, or appear twice."""
     before = listed(cases)
     place = before[0].experiment.place if before else None
@@ -149,13 +149,13 @@ def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:
     yield from _extra(_untried(case for case in cases if case.first.suspected in DATA_KINDS))
 
 
-def _unjudged(cases: Sequence[FailureCase]) -> Iterator[Wish]:
+def _unjudged(cases: Sequence[FailureCase]) -> Iterator[PendingTrial]:
     if not cannot_start(cases):
         yield from _untried(cases)
         yield from _retries(case for case in cases if not failing([case]) and not case.is_settled)
 
 
-def _verification(before: Sequence[FailureCase], last: FixRound) -> Iterator[Wish]:
+def _verification(before: Sequence[FailureCase], last: FixRound) -> Iterator[PendingTrial]:
     """Yield the runs that test the proposed change against every standard failure.
 
     Failures that had findings, or were not tested before the change, come first. They are the most likely to show
@@ -174,33 +174,37 @@ def _verification(before: Sequence[FailureCase], last: FixRound) -> Iterator[Wis
     attempts = (
         finding.attempt(last.remedy.settings) for finding in failing(before) if not cannot_start(after)
     )
-    yield from (Wish(attempt.trial) for attempt in attempts if attempt.proof is Proof.OPEN and attempt.trial)
+    yield from (
+        PendingTrial(attempt.trial) for attempt in attempts if attempt.proof is Proof.OPEN and attempt.trial
+    )
 
 
 def _severe(groups: Iterable[Sequence[Confirmed]]) -> Iterator[Sequence[Confirmed]]:
     return (group for group in groups if group[0].kind in SEVERE and not group[0].is_accepted)
 
 
-def _extra(wanted: Iterable[Wish]) -> Iterator[Wish]:
-    return (Wish(wish.trial, is_extra=True) for wish in wanted)
+def _extra(wanted: Iterable[PendingTrial]) -> Iterator[PendingTrial]:
+    return (PendingTrial(wish.trial, is_extra=True) for wish in wanted)
 
 
-def _untried(cases: Iterable[FailureCase]) -> Iterator[Wish]:
-    return (Wish(case.first) for case in cases if not case.first.outcomes)
+def _untried(cases: Iterable[FailureCase]) -> Iterator[PendingTrial]:
+    return (PendingTrial(case.first) for case in cases if not case.first.outcomes)
 
 
-def _retries(cases: Iterable[FailureCase]) -> Iterator[Wish]:
+def _retries(cases: Iterable[FailureCase]) -> Iterator[PendingTrial]:
     trials = (case.first for case in cases)
-    return (Wish(trial) for trial in trials if not trial.is_complete and not trial.is_hopeless)
+    return (PendingTrial(trial) for trial in trials if not trial.is_complete and not trial.is_hopeless)
 
 
-def _remedies(groups: Iterable[Sequence[Confirmed]]) -> Iterator[Wish]:
+def _remedies(groups: Iterable[Sequence[Confirmed]]) -> Iterator[PendingTrial]:
     for group in groups:
         chosen = group[0].remedy()
         if chosen and chosen[1].proof is Proof.OPEN and chosen[1].trial:
-            yield Wish(chosen[1].trial)
+            yield PendingTrial(chosen[1].trial)
 
 
-def _repeats(trials: Iterable[Trial]) -> Iterator[Wish]:
+def _repeats(trials: Iterable[Trial]) -> Iterator[PendingTrial]:
     wanted = [trial for trial in trials if len(trial.outcomes) < RUNS_MAX and not trial.is_hopeless]
-    return (Wish(trial, is_extra=True) for trial in sorted(wanted, key=lambda trial: len(trial.outcomes)))
+    return (
+        PendingTrial(trial, is_extra=True) for trial in sorted(wanted, key=lambda trial: len(trial.outcomes))
+    )

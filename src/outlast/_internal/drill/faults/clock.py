@@ -29,7 +29,7 @@ from outlast._internal.drill.faults.base import (
 from outlast._internal.drill.faults.scope import Scope
 from outlast._internal.lab.hosts.base import Clock
 from outlast._internal.lab.interfaces.base import Cluster
-from outlast._internal.lab.interfaces.probes import TellsTime
+from outlast._internal.lab.interfaces.probes import ReportsClock
 from outlast._internal.results.history.history import Ending
 
 NO_CLOCKS: Final = (
@@ -56,7 +56,7 @@ def the_clock(cluster: Cluster, host: str) -> Clock:
 
 async def ahead_s(cluster: Cluster, node: str) -> float:
     """Return how far the time reported by a node's server is ahead of the machine's. Raises HostError."""
-    assert isinstance(cluster, TellsTime)
+    assert isinstance(cluster, ReportsClock)
     before = time.time()
     return await cluster.wall_clock_s(node) - (before + time.time()) / 2
 
@@ -71,7 +71,7 @@ class WallClock(Fault):
         """Require per-node clocks, and servers that can report their current time."""
         if not cluster.spec.clocks:
             return NO_CLOCKS
-        asked = isinstance(cluster, TellsTime)
+        asked = isinstance(cluster, ReportsClock)
         return None if asked else f"{cluster.spec.system} has no server that reports its current time"
 
     @abstractmethod

@@ -27,7 +27,7 @@ from outlast._internal.lab.clusters.versions import postgres_version
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.results.checkers.base import Finding, Verdict, worst
 from outlast._internal.results.checkers.lab_differences import difference_findings
-from outlast._internal.results.history.history import FaultRecord, History, NodeObservation, Said
+from outlast._internal.results.history.history import FaultRecord, History, LogExcerpt, NodeObservation
 from outlast._internal.results.history.lateness import Lateness
 from outlast._internal.results.history.op import Ops
 from outlast._internal.results.history.reading import read_ops, recordings
@@ -147,7 +147,7 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
     )
     document = without_secrets(document)
     since_ns = what.start_ns or what.began_ns
-    said: tuple[Said, ...] = ()
+    said: tuple[LogExcerpt, ...] = ()
     if what.cluster is not None:
         logs = await collect_logs(what.cluster, folder, since_ns, what.faults)
         document = replace(document, notes={**document.notes, **logs})

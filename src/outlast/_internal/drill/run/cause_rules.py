@@ -21,7 +21,7 @@ from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.secrets import redacted_log
 from outlast._internal.drill.run.differences import rendered_cluster
-from outlast._internal.drill.run.log_excerpts import what_was_said
+from outlast._internal.drill.run.log_excerpts import notable_log_lines
 from outlast._internal.drill.run.setting_changes import with_setting_change
 from outlast._internal.drill.run.stored_configuration import known_secrets
 from outlast._internal.drill.run.timeout_cause import TIMEOUTS_EXCEED_LIMIT
@@ -33,7 +33,7 @@ from outlast._internal.results.checkers.causes.diagnosis import Diagnostician
 from outlast._internal.results.checkers.causes.rule_parts import StandbyRule
 from outlast._internal.results.checkers.causes.rules import CauseFile, CauseRule, LinePattern
 from outlast._internal.results.history.cluster_logs import LOG_RULES
-from outlast._internal.results.history.history import FaultRecord, History, Said
+from outlast._internal.results.history.history import FaultRecord, History, LogExcerpt
 from outlast._internal.results.history.rule_settings import RULE_SETTINGS
 from outlast._internal.results.history.store import RunDocument
 from outlast._internal.results.report.findings import CheckResult
@@ -115,9 +115,9 @@ def logged_lines(
     cluster: Cluster,
     start_ns: int,
     faults: Sequence[FaultRecord],
-    waits: Sequence[Said] = (),
+    waits: Sequence[LogExcerpt] = (),
     notes: Mapping[str, JSON] | None = None,
-) -> tuple[Said, ...]:
+) -> tuple[LogExcerpt, ...]:
     """Return the log lines to store in a run's history, with secrets redacted.
 
     The lines span from ``start_ns`` until now, because the recovery is part of the run.
@@ -132,7 +132,7 @@ def logged_lines(
     for rule in _standby_rules_of(system):
         patterns += [*rule.when, *rule.unless]
     rules = [*rules_of(system), CauseRule("steps-and-standbys", (), "", tuple(patterns))]
-    lines = what_was_said(cluster, start_ns, now_ns(), rules=rules, faults=faults)
+    lines = notable_log_lines(cluster, start_ns, now_ns(), rules=rules, faults=faults)
     secrets = known_secrets(cluster)
     kept = (replace(line, text=redacted_log(line.text, secrets)) for line in (*lines, *waits))
     return tuple(sorted(kept, key=lambda line: line.at_ns))

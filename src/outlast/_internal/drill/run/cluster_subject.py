@@ -20,7 +20,7 @@ from outlast._internal.drill.run.feature_watch import FeatureWatch
 from outlast._internal.drill.run.live_feed import LiveFeed, announced
 from outlast._internal.drill.run.load import Load
 from outlast._internal.drill.run.loop import RunDriver, Subject, run_loop
-from outlast._internal.drill.run.overload_monitor import OwnWatch
+from outlast._internal.drill.run.overload_monitor import OverloadMonitor
 from outlast._internal.drill.run.permanent_faults import PermanentFaults
 from outlast._internal.drill.run.prepare import PreparedDrill
 from outlast._internal.drill.run.request import RunRequest
@@ -36,7 +36,7 @@ from outlast._internal.lab.interfaces.supervisor import supervise_lab_tasks
 from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
 from outlast._internal.results.checkers.availability.rejoin import back_in_service
 from outlast._internal.results.checkers.base import Finding
-from outlast._internal.results.checkers.overload import excused
+from outlast._internal.results.checkers.overload import invalidate_if_overloaded
 from outlast._internal.results.history.features import STILL_WORKS, FeatureRecord
 from outlast._internal.results.history.history import FaultRecord, excused_nodes
 from outlast._internal.results.history.store import RECORDINGS
@@ -67,7 +67,7 @@ class ClusterSubject(Subject):
         self.observer = observer
         self.start = RunStart.now(folder)
         self.load = Load(cluster, folder / RECORDINGS, request.seed)
-        self.watch = OwnWatch()
+        self.watch = OverloadMonitor()
         self.permanent = PermanentFaults(cluster, drill, request.say)
         self.fault_late_s = 0.0
         self.feature_watch = FeatureWatch(prepared.route, self.watch)
@@ -225,7 +225,7 @@ class ClusterSubject(Subject):
                 require_sound_route(cluster, self.start.began_ns)
             except AbortedError as cause:
                 error = cause
-        finding = excused(error_finding(error), what.lateness, what.faults, what.start_ns)
+        finding = invalidate_if_overloaded(error_finding(error), what.lateness, what.faults, what.start_ns)
         await store_unjudged(self.folder, what, [finding])
         return finding
 

@@ -17,7 +17,7 @@ from outlast._internal.drill.run.stored_configuration import known_secrets
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.remote import CollectsLogs
 from outlast._internal.results.history.cluster_logs import CLUSTER_LOGS, LOG_RULES, ClusterLogs, RunLogEntry
-from outlast._internal.results.history.history import FaultRecord, Said
+from outlast._internal.results.history.history import FaultRecord, LogExcerpt
 
 LINES_MAX: Final = 300
 """The maximum number of log lines for each node that are stored in a run's ``notes``, for its report."""
@@ -40,7 +40,7 @@ async def collect_logs(
     secrets = known_secrets(cluster)
     notes = [redacted_log(note, secrets) for note in collected.notes]
 
-    def bounded(found: Sequence[Said], most: int, what: str) -> list[RunLogEntry]:
+    def bounded(found: Sequence[LogExcerpt], most: int, what: str) -> list[RunLogEntry]:
         if len(found) > most:
             notes.append(f"this report omits {len(found) - most:,} of {len(found):,} {what}")
             found = _around_faults(found, most, faults)
@@ -65,7 +65,7 @@ async def collect_logs(
     return {CLUSTER_LOGS: logs.to_document()} | ({LOG_RULES: collected.system} if collected.system else {})
 
 
-def _around_faults(found: Sequence[Said], most: int, faults: Sequence[FaultRecord]) -> list[Said]:
+def _around_faults(found: Sequence[LogExcerpt], most: int, faults: Sequence[FaultRecord]) -> list[LogExcerpt]:
     """Return the ``most`` lines that are nearest to the start or the healing of a fault, in time order.
 
     If there are no faults, return the last lines.

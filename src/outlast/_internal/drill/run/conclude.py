@@ -36,14 +36,14 @@ from outlast._internal.drill.run.stored_configuration import without_secrets
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.drill.workloads.config import WorkerConfig
 from outlast._internal.drill.workloads.programs import ProgramRun, RunsProgram
-from outlast._internal.lab.clusters.health import wait_until_whole
+from outlast._internal.lab.clusters.health import wait_until_healthy
 from outlast._internal.lab.clusters.stopped_members import start_stopped
 from outlast._internal.lab.clusters.versions import postgres_version, versions
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.hooks import HasRunNotes
 from outlast._internal.lab.interfaces.remote import require_sound_route
 from outlast._internal.lab.routes.registry import outage_model
-from outlast._internal.results.checkers.availability.rejoin import last_healing_ns, whole_again_s
+from outlast._internal.results.checkers.availability.rejoin import healthy_again_s, last_healing_ns
 from outlast._internal.results.checkers.base import Checker, Finding, Verdict, run_checker, worst
 from outlast._internal.results.checkers.causes.consistency import explained_consistently
 from outlast._internal.results.checkers.definition import LIMITS, definition_of
@@ -54,7 +54,7 @@ from outlast._internal.results.checkers.lab_differences import (
     unless_lacking,
     unless_replaced,
 )
-from outlast._internal.results.checkers.overload import AsPlanned, excused
+from outlast._internal.results.checkers.overload import AsPlanned, invalidate_if_overloaded
 from outlast._internal.results.checkers.own_failure import SUPERVISION, after_own_failure, noting_own_failure
 from outlast._internal.results.history.changes import read_changes
 from outlast._internal.results.history.connections import read_attempts
@@ -65,10 +65,10 @@ from outlast._internal.results.history.history import (
     FaultRecord,
     FinalRead,
     History,
+    LogExcerpt,
     NodeObservation,
     ResourceSample,
     RestoredRead,
-    Said,
     excused_nodes,
 )
 from outlast._internal.results.history.lateness import Lateness
@@ -146,7 +146,7 @@ class RunRecord:
     routed: tuple[WorkerConfig, ...] = ()
     lateness: Lateness | None = None
     resources: tuple[ResourceSample, ...] = ()
-    waits: tuple[Said, ...] = ()
+    waits: tuple[LogExcerpt, ...] = ()
     probes: tuple[int, ...] = ()
     programs: tuple[ProgramRun, ...] = ()
     features: FeatureRecord | None = None
@@ -222,7 +222,7 @@ async def _history(
     folder: Path,
     final: FinalRead | None,
     restored: RestoredRead | None,
-    said: tuple[Said, ...],
+    said: tuple[LogExcerpt, ...],
 ) -> History:
     """Combine a run's recordings in ``folder`` with everything else that was observed."""
     history = History(
@@ -327,7 +327,9 @@ def _in_context(findings: Sequence[Finding], history: History, document: RunDocu
     judged = [
         each
         if each.cause is not None and each.cause.permanent
-        else excused(each, history.lateness, history.faults, history.start_ns, history, model_s)
+        else invalidate_if_overloaded(
+            each, history.lateness, history.faults, history.start_ns, history, model_s
+        )
         for each in explained_consistently(diagnostician, findings, history)
     ]
     judged = [unless_lacking(each, document.cluster, document.notes.get(LAB_GAP)) for each in judged]
@@ -425,7 +427,7 @@ def _rejoin_s(history: History, record: RunRecord) -> float | None:
     other, ``record.rejoin_s``, can be too long, because that wait for a healthy cluster begins only after the
     workload has ended.
     """
-    observed = whole_again_s(history)
+    observed = healthy_again_s(history)
     if record.rejoin_s is None or observed is None:
         return record.rejoin_s
     return round(min(observed, record.rejoin_s), 3)
@@ -451,7 +453,7 @@ async def recover(
             host = cluster.lab.hosts.get(member.name)
             if host is not None and host.is_on and member.name not in excused_members:
                 await start_stopped(cluster, member.name)
-        await wait_until_whole(cluster, timeout_s, excused_members)
+        await wait_until_healthy(cluster, timeout_s, excused_members)
     except ClusterError as error:
         return None, error.message
     return (None if healed_ns is None else round(seconds_between(healed_ns, now_ns()), 3)), ""

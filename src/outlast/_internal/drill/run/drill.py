@@ -21,7 +21,7 @@ from outlast._internal.drill.run.manual_drill import BY_HAND, Bystander
 from outlast._internal.drill.run.manual_nemesis import ManualNemesis
 from outlast._internal.drill.run.nemesis import Nemesis
 from outlast._internal.drill.run.operator import operator
-from outlast._internal.drill.run.overload_monitor import OwnWatch
+from outlast._internal.drill.run.overload_monitor import OverloadMonitor
 from outlast._internal.drill.run.prepare import PreparedDrill
 from outlast._internal.drill.run.process_watch import ProcessWatch
 from outlast._internal.drill.run.recovery_watch import RecoveryWatch
@@ -83,7 +83,7 @@ async def outlast_outage(
     checkers: Sequence[Checker],
     faults: Sequence[FaultRecord],
     usual_s: float,
-    watch: OwnWatch | None = None,
+    watch: OverloadMonitor | None = None,
 ) -> None:
     """Keep the workload running until its writes are acknowledged again, or until the outage exceeds its limit.
 

@@ -17,7 +17,7 @@ from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.faults.losses import takes_only_its_targets
 from outlast._internal.drill.faults.registry import FAULTS
-from outlast._internal.drill.run.overload_monitor import OwnWatch
+from outlast._internal.drill.run.overload_monitor import OverloadMonitor
 from outlast._internal.lab.interfaces.base import Cluster, HasPrimary
 from outlast._internal.lab.interfaces.features import ShowsFeatures
 from outlast._internal.lab.interfaces.wait import wait_for
@@ -48,7 +48,7 @@ class FeatureWatch:
             overload can explain.
     """
 
-    def __init__(self, route: str, watch: OwnWatch) -> None:
+    def __init__(self, route: str, watch: OverloadMonitor) -> None:
         self._route = route
         self._watch = watch
         self._members: set[str] = set()

@@ -22,7 +22,7 @@ from outlast._internal.drill.run.stored_configuration import known_secrets
 from outlast._internal.lab.clusters.service_registry import log_files
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.results.checkers.causes.rules import CauseRule
-from outlast._internal.results.history.history import FaultRecord, Said
+from outlast._internal.results.history.history import FaultRecord, LogExcerpt
 
 SAID_MAX: Final = 400
 """The maximum number of notable log lines, such as errors and promotions, to keep for a run.
@@ -81,10 +81,10 @@ class LineGroups:
 
     def __init__(self, breaks_ns: Sequence[int] = ()) -> None:
         self._breaks_ns = breaks_ns
-        self._lines: list[Said] = []
+        self._lines: list[LogExcerpt] = []
         self._open: dict[tuple[str, str, str, int], int] = {}
 
-    def add(self, line: Said) -> None:
+    def add(self, line: LogExcerpt) -> None:
         key = (line.node, line.log, _CHANGING.sub("#", line.text), bisect(self._breaks_ns, line.at_ns))
         place = self._open.get(key)
         if place is None or line.at_ns - self._lines[place].last_ns > PAUSE_NS:
@@ -94,18 +94,18 @@ class LineGroups:
             first = self._lines[place]
             self._lines[place] = replace(first, times=first.times + 1, last_ns=line.at_ns)
 
-    def lines(self) -> tuple[Said, ...]:
+    def lines(self) -> tuple[LogExcerpt, ...]:
         return tuple(self._lines)
 
 
-def what_was_said(
+def notable_log_lines(
     cluster: Cluster,
     start_ns: int,
     end_ns: int,
     *,
     rules: Sequence[CauseRule] = (),
     faults: Sequence[FaultRecord] = (),
-) -> tuple[Said, ...]:
+) -> tuple[LogExcerpt, ...]:
     """Return the notable lines of every member's logs between two monotonic times, in time order.
 
     The nodes' clocks are assumed to agree with this machine's clock.
@@ -127,20 +127,20 @@ def what_was_said(
     patterns = [pattern for rule in rules for pattern in rule.patterns]
     for pattern in patterns:
         wanted[pattern.log][pattern.match] = None
-    decisive: dict[Said, None] = {}
-    others: list[Said] = []
+    decisive: dict[LogExcerpt, None] = {}
+    others: list[LogExcerpt] = []
     for member in cluster.spec.members():
         for name, path in log_files(cluster, member.name).items():
             states = [pattern.match for pattern in patterns if (pattern.log, pattern.at) == (name, "latest")]
             for at_ns, text in _last_matches(path, states, start_ns + wall_ns, secrets):
-                decisive[Said(at_ns - wall_ns, member.name, name, text, last_ns=at_ns - wall_ns)] = None
+                decisive[LogExcerpt(at_ns - wall_ns, member.name, name, text, last_ns=at_ns - wall_ns)] = None
             groups = LineGroups(breaks_ns)
             for at_ns, text, is_timed in _lines(path, start_ns + wall_ns, end_ns + wall_ns, secrets):
                 log = _POSTGRESQL if _OF_POSTGRESQL.match(text) else name
                 if (is_timed and notable.search(text)) or any(
                     pattern.search(text) for pattern in wanted[log]
                 ):
-                    groups.add(Said(at_ns - wall_ns, member.name, log, text))
+                    groups.add(LogExcerpt(at_ns - wall_ns, member.name, log, text))
             lines = groups.lines()
             for log in {name, _POSTGRESQL}:
                 for expression in wanted[log]:
@@ -153,7 +153,7 @@ def what_was_said(
 
 def folded_lines(
     cluster: Cluster, member: str, start_ns: int, end_ns: int, faults: Sequence[FaultRecord] = ()
-) -> list[Said]:
+) -> list[LogExcerpt]:
     """Return the lines of one member's logs between two monotonic times, in time order, with repeats merged."""
     wall_ns = time.time_ns() - now_ns()
     groups = LineGroups(_breaks_ns(faults))
@@ -161,7 +161,7 @@ def folded_lines(
     for name, path in log_files(cluster, member).items():
         for at_ns, text, _is_timed in _lines(path, start_ns + wall_ns, end_ns + wall_ns, secrets):
             log = _POSTGRESQL if _OF_POSTGRESQL.match(text) else name
-            groups.add(Said(at_ns - wall_ns, member, log, text))
+            groups.add(LogExcerpt(at_ns - wall_ns, member, log, text))
     return sorted(groups.lines(), key=lambda line: line.at_ns)
 
 

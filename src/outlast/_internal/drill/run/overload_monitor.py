@@ -26,7 +26,7 @@ _PRESSURE: Final = "pressure/cpu"
 _US_PER_S: Final = 1e6
 
 
-class OwnWatch:
+class OverloadMonitor:
     """Records event loop lag, CPU pressure and CPU steal time.
 
     Args:

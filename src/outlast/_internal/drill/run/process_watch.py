@@ -14,7 +14,7 @@ from outlast._internal.lab.hosts.base import Host, ProcessInfo
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.supervisor import supervised_task
 from outlast._internal.lab.interfaces.wait import stop_polling
-from outlast._internal.results.history.history import Said
+from outlast._internal.results.history.history import LogExcerpt
 
 LOG: Final = "processes"
 EVERY_S: Final = 1.0
@@ -47,7 +47,7 @@ class ProcessWatch:
         self._cluster = cluster
         self._groups = LineGroups()
 
-    def lines(self) -> tuple[Said, ...]:
+    def lines(self) -> tuple[LogExcerpt, ...]:
         """Return the waits observed so far, as lines of a synthetic log named ``processes``."""
         return self._groups.lines()
 
@@ -81,5 +81,5 @@ class ProcessWatch:
                 async with asyncio.timeout(TIMEOUT_S):
                     now = cluster.waits(await self._processes(host))
             for key in sorted(now.keys() & before.keys()):
-                self._groups.add(Said(now_ns(), host.name, LOG, now[key]))
+                self._groups.add(LogExcerpt(now_ns(), host.name, LOG, now[key]))
             before = now

@@ -14,7 +14,7 @@ from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.polling import poll_interval_s
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.run.load import Load
-from outlast._internal.drill.run.overload_monitor import OwnWatch
+from outlast._internal.drill.run.overload_monitor import OverloadMonitor
 from outlast._internal.drill.run.plan import PlannedInjection
 from outlast._internal.results.checkers.availability.outage import Outage
 from outlast._internal.results.checkers.base import Checker
@@ -46,7 +46,7 @@ class ClientRecovery:
         load: Load,
         checkers: Sequence[Checker],
         usual_s: float,
-        watch: OwnWatch | None = None,
+        watch: OverloadMonitor | None = None,
         *,
         is_requested: bool = False,
     ) -> None:

@@ -140,7 +140,7 @@ def chaos_drill(name: str, duration_s: float, seed: int, cluster: ClusterSpec) -
         timeline.append(first)
         if rng.random() < scenario.together:
             later_s = round(at_s + SECOND_AFTER_S, 1)
-            second = [choice for choice in brief if _can_bite(choice, first, cluster)]
+            second = [choice for choice in brief if _can_take_effect(choice, first, cluster)]
             if second:
                 timeline.append(_draw(second, rng, cluster, later_s, beside=first))
         held_s = rng.uniform(*HOLD_S)
@@ -203,7 +203,7 @@ def fits(choice: Choice, cluster: ClusterSpec) -> bool:
     return not needs_servers or issubclass(system(cluster.system).cluster_type, HasServers)
 
 
-def _can_bite(choice: Choice, first: TimelineEntry, cluster: ClusterSpec) -> bool:
+def _can_take_effect(choice: Choice, first: TimelineEntry, cluster: ClusterSpec) -> bool:
     """Return whether a second fault can take effect while the first is active."""
     if first.fault not in TAKES_DOWN:
         return True

@@ -1,8 +1,8 @@
 """The work of one worker process in a simulated fault search.
 
 A batch holds either a range of seeds or a list of failing scenarios. Each seed selects a fault scenario to simulate.
-Each failing scenario is minimised (see ``Polisher``). Outlast runs a batch as ``outlast search --simulate --batch
-FILE``.
+Each failing scenario is minimised (see ``ScenarioSimplifier``). Outlast runs a batch as ``outlast search --simulate
+--batch FILE``.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from outlast._internal.base.config.writing import written_drill
 from outlast._internal.base.errors import UnavailableError
 from outlast._internal.experiments.simulated.findings import ScenarioShape, findings, scenario_drill
 from outlast._internal.experiments.simulated.scenarios import RandomScenario, ScenarioSpace
-from outlast._internal.experiments.simulated.shrinking import Polisher, SimulatedFinding, reduced
+from outlast._internal.experiments.simulated.shrinking import ScenarioSimplifier, SimulatedFinding, reduced
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.lab.interfaces.simulation import SimulatedRun, SimulationError, Simulator
 
@@ -158,7 +158,7 @@ class _BatchWorker:
     def polish(self, finding: SimulatedFinding, runs: int) -> None:
         """Minimise a finding. If the simulation fails, the finding is kept unchanged."""
         with self._until_error():
-            finding = Polisher(self._space, self._simulate, finding, runs).polished()
+            finding = ScenarioSimplifier(self._space, self._simulate, finding, runs).polished()
         self.result.polished.append(finding)
 
     def _until_error(self) -> contextlib.suppress:

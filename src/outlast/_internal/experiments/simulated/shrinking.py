@@ -1,9 +1,9 @@
 """Minimises, in two stages, a random sequence of faults (a *scenario*) that exposed a problem in a simulated run.
 
-``reduced`` only removes steps, one at a time. It takes a few runs, so it is applied to every finding. ``Polisher``
-also adjusts times and the workload by hill climbing, to make the finding reproducible with more seeds. It takes up to
-about a hundred runs, so if several scenarios differ only in their timing, at most one is polished. Both stages are
-deterministic.
+``reduced`` only removes steps, one at a time. It takes a few runs, so it is applied to every finding.
+``ScenarioSimplifier`` also adjusts times and the workload by hill climbing, to make the finding reproducible with
+more seeds. It takes up to about a hundred runs, so if several scenarios differ only in their timing, at most one is
+polished. Both stages are deterministic.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ def reduced(space: ScenarioSpace, simulate: Simulate, finding: SimulatedFinding)
             return finding
 
 
-class Polisher:
+class ScenarioSimplifier:
     """Simplifies a failing fault scenario, and adjusts it so that it fails with more random seeds.
 
     A scenario that fails with many seeds depends less on exact timing, so it is more likely to fail on a real

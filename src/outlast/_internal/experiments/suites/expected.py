@@ -88,7 +88,7 @@ def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
     others = _others(failed, expected)
     has_passed = member.verdict is Verdict.PASS
     if expected.told and has_passed and isinstance(member, RunReport):
-        return _told(member, expected)
+        return _check_outcome(member, expected)
     if has_passed and not expected.must:
         return replace(member, expectation=Expectation(NOT_FOUND, _document(expected)))
     if member.verdict is Verdict.FAIL and wrong and not set(wrong) & set(others):
@@ -110,7 +110,7 @@ def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
     return replace(member, expectation=Expectation(outcome, _document(expected)))
 
 
-def _told(run: RunReport, expected: Expected) -> MemberReport:
+def _check_outcome(run: RunReport, expected: Expected) -> MemberReport:
     """Check that at least one operation had the outcome that ``expected.told`` names."""
     counts: Mapping[str, JSON] = run.ops.to_document()
     count = counts.get(expected.told)

@@ -38,7 +38,7 @@ from outlast._internal.drill.run.aborted_runs import Unjudged, code_report, erro
 from outlast._internal.drill.run.checks import missing_checker_extra
 from outlast._internal.drill.run.drill import run_drill
 from outlast._internal.drill.run.operator import operator
-from outlast._internal.drill.run.overload_monitor import OwnWatch
+from outlast._internal.drill.run.overload_monitor import OverloadMonitor
 from outlast._internal.drill.run.preflight import preflight
 from outlast._internal.drill.run.prepare import PlannedDrill, plan_drill, prepare_drill
 from outlast._internal.drill.run.request import RunRequest
@@ -72,7 +72,7 @@ from outlast._internal.lab.interfaces.supervisor import require_lab_tasks
 from outlast._internal.lab.interfaces.wait import wait_until_ready
 from outlast._internal.lab.routes.registry import with_route
 from outlast._internal.results.checkers.base import Finding, Verdict, worst
-from outlast._internal.results.checkers.overload import excused, figures
+from outlast._internal.results.checkers.overload import figures, invalidate_if_overloaded
 from outlast._internal.results.history.lateness import Lateness
 from outlast._internal.results.history.store import is_stored, load_run
 from outlast._internal.results.report.run_report import RunReport, run_report
@@ -347,7 +347,7 @@ async def _drill(member: _Member, suite: Suite, labs: SuiteLabs, request: RunReq
         say=lambda text: request.say(f"{name}: {text}"),
         new_folder=new_folder,
     )
-    watch = OwnWatch()
+    watch = OverloadMonitor()
     try:
         if member.elsewhere:
             raise UnavailableError(member.elsewhere)
@@ -367,7 +367,7 @@ async def _drill(member: _Member, suite: Suite, labs: SuiteLabs, request: RunReq
         if folders and is_stored(folders[-1]):
             report = run_report(*load_run(folders[-1]), folders[-1])
         else:
-            findings = _excused([error_finding(error)], watch.lateness(), begun)
+            findings = _invalidated_by_overload([error_finding(error)], watch.lateness(), begun)
             report = await _code_report(name, member.title, member.spec, findings, begun, labs, own)
             report = replace(report, lateness=figures(watch.lateness()))
     if report.verdict is not Verdict.PASS:
@@ -379,7 +379,7 @@ async def _check(
     check: SuiteCheck, spec: ClusterSpec, suite: Suite, labs: SuiteLabs, request: RunRequest
 ) -> MemberReport:
     begun = now_ns()
-    watch = OwnWatch()
+    watch = OverloadMonitor()
     try:
         require_runnable(check, suite, spec, request)
         async with watch.running():
@@ -389,7 +389,7 @@ async def _check(
             await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
             if isinstance(cluster, ConfinesLoad):
                 await cluster.prepare_load()
-        begun, watch = now_ns(), OwnWatch()  # the lab's start-up time does not count for the check
+        begun, watch = now_ns(), OverloadMonitor()  # the lab's start-up time does not count for the check
         request.say(f"{check.name}: {check.title}")
         async with watch.running(), operator(cluster, request.say):
             try:
@@ -400,7 +400,7 @@ async def _check(
         if isinstance(error, UnavailableError) and error.is_skippable:
             return skipped_report(check.name, check.title, error)
         findings = [error_finding(error)]
-    findings = _excused(findings, watch.lateness(), begun)
+    findings = _invalidated_by_overload(findings, watch.lateness(), begun)
     report = await _code_report(check.name, check.title, spec, findings, begun, labs, request)
     report = replace(report, lateness=figures(watch.lateness()))
     if report.verdict is not Verdict.PASS:
@@ -416,13 +416,15 @@ def skipped_report(name: str, title: str, error: UnavailableError) -> SkippedRep
     return SkippedReport(name, title, reason)
 
 
-def _excused(findings: Sequence[Finding], lateness: Lateness, begun: int) -> list[Finding]:
+def _invalidated_by_overload(findings: Sequence[Finding], lateness: Lateness, begun: int) -> list[Finding]:
     """Return the findings, with the verdict ``invalid`` for those that an overloaded machine may have caused.
 
     ``begun`` is the monotonic time in ns at which the test started.
     """
     return [
-        finding if finding.cause and finding.cause.permanent else excused(finding, lateness, (), begun)
+        finding
+        if finding.cause and finding.cause.permanent
+        else invalidate_if_overloaded(finding, lateness, (), begun)
         for finding in findings
     ]
 

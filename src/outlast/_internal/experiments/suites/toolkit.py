@@ -15,7 +15,7 @@ from outlast._internal.drill.faults.base import with_defaults
 from outlast._internal.drill.faults.registry import fault
 from outlast._internal.drill.run.injections import Injections
 from outlast._internal.experiments.suites.suite import Stage
-from outlast._internal.lab.clusters.health import wait_until_whole
+from outlast._internal.lab.clusters.health import wait_until_healthy
 from outlast._internal.results.checkers.base import Finding, Verdict
 
 WHOLE_TIMEOUT_S: Final = 120.0
@@ -63,9 +63,9 @@ async def standbys(stage: Stage) -> list[str]:
     return [node.name for node in stage.cluster.spec.nodes if node.name != leads]
 
 
-async def whole(stage: Stage, timeout_s: float = WHOLE_TIMEOUT_S) -> float:
+async def wait_healthy(stage: Stage, timeout_s: float = WHOLE_TIMEOUT_S) -> float:
     """Wait until the cluster is healthy, and return the seconds that took. Raises ClusterError."""
-    return round(await wait_until_whole(stage.cluster, timeout_s), 3)
+    return round(await wait_until_healthy(stage.cluster, timeout_s), 3)
 
 
 async def timed(act: Callable[[], Awaitable[object]]) -> float:

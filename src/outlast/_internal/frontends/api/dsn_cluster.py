@@ -16,7 +16,7 @@ from outlast._internal.frontends.api.connection_info import ConnectionInfo
 from outlast._internal.frontends.api.loop_thread import LoopThread
 from outlast._internal.lab.interfaces.base import ClusterView, Role
 from outlast._internal.postgres.servers.dsn import per_host
-from outlast._internal.postgres.servers.foreign_cluster import HIDDEN, as_view, look
+from outlast._internal.postgres.servers.foreign_cluster import HIDDEN, as_view, inspect_cluster
 from outlast._internal.postgres.servers.remote_probe import defaults
 from outlast._internal.postgres.servers.views import Connection
 
@@ -88,7 +88,9 @@ class DsnCluster(ClusterHandle):
         This also fails if a standby is disconnected, or if the DSN omits one and the user lacks ``pg_monitor``.
         """
         super().assert_lag(limit_s)
-        standbys = [node for node in self._runner.run(look(self._dsn)).nodes if node.role is Role.STANDBY]
+        standbys = [
+            node for node in self._runner.run(inspect_cluster(self._dsn)).nodes if node.role is Role.STANDBY
+        ]
         hidden_rows = [node for node in standbys if not node.port and node.state == HIDDEN]
         without_row = [node for node in standbys if node.port and node.slot_active is None]
         if len(hidden_rows) > len(without_row):
@@ -98,7 +100,7 @@ class DsnCluster(ClusterHandle):
             )
 
     async def _view(self) -> ClusterView:
-        return as_view(await look(self._dsn))
+        return as_view(await inspect_cluster(self._dsn))
 
     async def _connect(self, database: str | None = None) -> Connection:
         return await self._connect_as_client(database)

@@ -89,7 +89,7 @@ class Name(ValueType[str]):
         return [CompletionItem(name) for name in names if name.startswith(incomplete)]
 
 
-def manner_options(*, hidden: bool) -> list[click.Parameter]:
+def verbosity_options(*, hidden: bool) -> list[click.Parameter]:
     """Return the options -v, -q and --log-format, which control the output on stderr."""
 
     def take(_context: click.Context, option: click.Parameter, value: bool | str | None) -> None:
@@ -135,7 +135,7 @@ def equip(command: click.Command, name: str) -> None:
 
     if command.context_class is not HelpContext and not isinstance(command, ProgramCommand):
         # A ProgramCommand does not get these options, because a program such as psql has its own -v and -q.
-        command.params += manner_options(hidden=True)
+        command.params += verbosity_options(hidden=True)
     if command.context_class is not HelpContext and name in _START_CLUSTERS:
         command.params.append(_fetch_option())
     examples = "\n".join(f"  outlast {example}" for example in EXAMPLES[name])

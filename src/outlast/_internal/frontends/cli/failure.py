@@ -98,7 +98,7 @@ def _usage(error: click.ClickException) -> CommandFailure:
     return CommandFailure("usage", error.format_message(), key=key, hint=hint)
 
 
-def tell(error: BaseException, arguments: Sequence[str]) -> int:
+def print_failure(error: BaseException, arguments: Sequence[str]) -> int:
     """Print why a command ended early, also as JSON if ``arguments`` has ``--json``. Return the exit code."""
     secrets = secrets_in(list(arguments))
 

@@ -97,7 +97,7 @@ def _run_commands(channel: socket.socket, lab: HandedLab) -> int:
     return 0
 
 
-def _tell(pipe: int, number: int) -> None:
+def _reply(pipe: int, number: int) -> None:
     with contextlib.suppress(BrokenPipeError):
         os.write(pipe, b"%d\n" % number)
 
@@ -111,7 +111,7 @@ def main() -> None:
     runs: dict[int, int] = {}
     while True:
         while runs and (ended := os.waitpid(-1, os.WNOHANG))[0]:
-            _tell(runs[ended[0]], os.waitstatus_to_exitcode(ended[1]))
+            _reply(runs[ended[0]], os.waitstatus_to_exitcode(ended[1]))
             os.close(runs.pop(ended[0]))
         if not select.select([requests], [], [], _REAP_S)[0]:
             continue
@@ -122,7 +122,7 @@ def main() -> None:
         if (pid := os.fork()) == 0:
             run_to_exit(partial(_run, os.fsdecode(message), streams, server))
         runs[pid] = status
-        _tell(status, pid)
+        _reply(status, pid)
         for stream in streams:
             os.close(stream)
 

@@ -146,7 +146,7 @@ def _aliases(command: str) -> str:
     cls=LazyGroup,
     epilog="Run 'outlast COMMAND --help' for a command's options and examples, or 'outlast ls commands' for a "
     "summary of every command.",
-    params=conventions.manner_options(hidden=False),
+    params=conventions.verbosity_options(hidden=False),
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110},
 )
 @click.version_option(outlast.__version__, package_name="outlast")
@@ -185,10 +185,10 @@ def run(arguments: list[str], command: click.Command = outlast_command, program:
         return READER_GONE
     except (Exception, KeyboardInterrupt) as error:  # noqa: BLE001 - the last resort
         from outlast._internal.frontends.cli.failure import (
-            tell,  # imported late, because most commands do not fail
+            print_failure,  # imported late, because most commands do not fail
         )
 
-        return tell(error, arguments)
+        return print_failure(error, arguments)
     finally:
         # Warn last, because -q and --log-format take effect only after click has parsed them.
         _warn_of_former_names(program)

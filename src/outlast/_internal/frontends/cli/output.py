@@ -44,7 +44,7 @@ open_closed_streams()
 
 
 @dataclass(slots=True)
-class Manner:
+class OutputSettings:
     """The program-wide settings for output on stderr.
 
     Attributes:
@@ -58,7 +58,7 @@ class Manner:
     as_json: bool = False
 
 
-MANNER: Final = Manner()
+MANNER: Final = OutputSettings()
 
 
 def log_line(level: str, message: str) -> None:

@@ -123,15 +123,15 @@ class LabWatch:
     async def _watch(self, cluster: Cluster) -> None:
         """Run the pollers concurrently, until the cluster's members change or a poller raises an error."""
         looks = [
-            self._look_slowly(cluster),
-            self._look_at_faults(cluster),
-            self._look_at_run(cluster),
+            self._poll_members(cluster),
+            self._poll_faults(cluster),
+            self._poll_run(cluster),
             self._tick(),
         ]
         if isinstance(cluster, HasServers):
-            looks += [self._look_at_node(cluster, node.name) for node in cluster.spec.nodes]
+            looks += [self._poll_node(cluster, node.name) for node in cluster.spec.nodes]
         if isinstance(cluster, HasLeaderRecord):
-            looks.append(self._look_at_lock(cluster))
+            looks.append(self._poll_lock(cluster))
         tasks = [asyncio.create_task(look) for look in looks]
         try:
             done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -163,7 +163,7 @@ class LabWatch:
 
     # Pollers
 
-    async def _look_at_node(self, cluster: Cluster, name: str) -> None:
+    async def _poll_node(self, cluster: Cluster, name: str) -> None:
         assert isinstance(cluster, HasServers)
         mine = next(node for node in cluster.spec.nodes if node.name == name)
         as_standby = str(Role.READ_ONLY if mine.role == "read-only" else Role.STANDBY)
@@ -231,7 +231,7 @@ class LabWatch:
             )
             self._show(replace(self.scene, nodes=nodes))
 
-    async def _look_at_lock(self, cluster: HasLeaderRecord) -> None:
+    async def _poll_lock(self, cluster: HasLeaderRecord) -> None:
         while True:
             start = now_ns()
             with contextlib.suppress(OSError, TimeoutError):
@@ -239,7 +239,7 @@ class LabWatch:
                 self._show(replace(self.scene, lock=lock))
             await asyncio.sleep(max(LOCK_S, 20 * seconds_between(start, now_ns())))
 
-    async def _look_at_faults(self, cluster: Cluster) -> None:
+    async def _poll_faults(self, cluster: Cluster) -> None:
         folder = cluster.lab.folder / journal.FOLDER
         before: tuple[str, ...] = ()
         while True:
@@ -271,7 +271,7 @@ class LabWatch:
             return tuple(link for rule in rules for link in link_states(rule))[:LINKS_MAX]
         return ()
 
-    async def _look_at_run(self, cluster: Cluster) -> None:
+    async def _poll_run(self, cluster: Cluster) -> None:
         while True:
             live = read_live(cluster.lab.folder)
             if live is not None and not live.is_running and self.scene.run is None:
@@ -279,7 +279,7 @@ class LabWatch:
             self._show(replace(self.scene, run=live))
             await asyncio.sleep(2 * LOOK_S)
 
-    async def _look_slowly(self, cluster: Cluster) -> None:
+    async def _poll_members(self, cluster: Cluster) -> None:
         """Poll the full cluster view, and return when the lab's members have changed."""
         shape = {member.name for member in cluster.spec.members()}
         has_servers = isinstance(cluster, HasServers)

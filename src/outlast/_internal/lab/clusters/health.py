@@ -1,7 +1,7 @@
 """Decides whether a cluster is healthy from the state of each server, not only from what its manager reports.
 
 A primary keeps listing a dead standby until a timeout expires, and a manager reports the last state that it
-received. ``wait_until_whole`` therefore waits until a cluster passes two consecutive probes. To pass,
+received. ``wait_until_healthy`` therefore waits until a cluster passes two consecutive probes. To pass,
 ``ClusterView.ready`` must be set. If the cluster implements ``ConfirmsHealth``, replication must work too.
 """
 
@@ -31,7 +31,7 @@ RETRY_S: Final = 0.15
 """The shortest pause after a probe that found the cluster unhealthy."""
 
 
-async def wait_until_whole(cluster: Cluster, timeout_s: float, without: Collection[str] = ()) -> float:
+async def wait_until_healthy(cluster: Cluster, timeout_s: float, without: Collection[str] = ()) -> float:
     """Wait until the cluster is healthy, and return how many seconds that took.
 
     Args:

@@ -179,7 +179,7 @@ def pinned_ports(spec: ClusterSpec) -> dict[str, dict[int, int]]:
     return pinned
 
 
-def _tell_other_ports(spec: ClusterSpec, lab: Lab, progress: Progress) -> None:
+def _report_other_ports(spec: ClusterSpec, lab: Lab, progress: Progress) -> None:
     for name in spec.ports_if_free:
         wanted, published = spec.ports.get(name), lab.published.get(name)
         if wanted is not None and published is not None and published.port != wanted:
@@ -187,7 +187,7 @@ def _tell_other_ports(spec: ClusterSpec, lab: Lab, progress: Progress) -> None:
             progress(f"port {wanted} is in use by {holder}, so {name} uses port {published.port}")
 
 
-def _tell_unused_ports(spec: ClusterSpec, progress: Progress) -> None:
+def _report_unused_ports(spec: ClusterSpec, progress: Progress) -> None:
     """Report each port in the spec that is not forwarded into the lab, because no program in the cluster offers it."""
     offered = published_ports(spec)
     for name, port in spec.ports.items():
@@ -266,8 +266,8 @@ async def bring_up(
             await kind.load_user_data(cluster, progress)
             await apply_links(cluster)
             await _sync_disks(lab, spec)
-        _tell_other_ports(spec, lab, progress)
-        _tell_unused_ports(spec, progress)
+        _report_other_ports(spec, lab, progress)
+        _report_unused_ports(spec, progress)
         if keep:
             await lab.release()
         return BringUp(cluster, seconds_between(start, writable), seconds_between(start, now_ns()))

@@ -106,7 +106,7 @@ class Throttle:
     def end(self) -> None:
         """Remove the limits and their record. Safe to repeat."""
         for device in self.read_record()[0]:
-            if not _is_anothers(device, self.record.parent):
+            if not _belongs_to_other_lab(device, self.record.parent):
                 lift(device)
         self.record.unlink(missing_ok=True)
 
@@ -163,7 +163,7 @@ def left(devices: Iterable[str], lab_folder: Path) -> list[str]:
     return [
         f"{path.name.removeprefix('blkio.throttle.')} {value} on block device {device}"
         for device in sorted(devices)
-        if not _is_anothers(device, lab_folder / FOLDER)
+        if not _belongs_to_other_lab(device, lab_folder / FOLDER)
         for path, value in _held(device)
     ]
 
@@ -194,7 +194,7 @@ def loop_below(folder: Path, image: Path) -> str:
     return device
 
 
-def _is_anothers(device: str, folder: Path) -> bool:
+def _belongs_to_other_lab(device: str, folder: Path) -> bool:
     """Return whether a loop device is now backed by a file outside ``folder``, the lab's image directory."""
     backing = _backing(device)
     return backing is not None and not backing.startswith(f"{folder.resolve()}/")

@@ -57,7 +57,7 @@ class ConfirmsHealth(Protocol):
 
 
 @runtime_checkable
-class TellsTime(Protocol):
+class ReportsClock(Protocol):
     """A cluster whose servers report their wall clock, so that Outlast can verify that a clock fault took effect."""
 
     async def wall_clock_s(self, node: str) -> float:

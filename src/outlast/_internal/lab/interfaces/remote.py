@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Final, Protocol, runtime_checkable
 
 from outlast._internal.base.errors import AbortedError
-from outlast._internal.results.history.history import Said
+from outlast._internal.results.history.history import LogExcerpt
 
 SESSION_RATE_PER_S: Final = 5.0
 """The default cap on the operations per second of a pinned session: a client that stays connected to one node."""
@@ -43,7 +43,7 @@ class CollectedLogs:
         system: The name of the system whose rules are used to find the cause of a failure in these logs, or "".
     """
 
-    events: tuple[Said, ...] = ()
+    events: tuple[LogExcerpt, ...] = ()
     notes: tuple[str, ...] = ()
     system: str = ""
 

@@ -42,7 +42,7 @@ class Plan:
     size_bytes: int
 
 
-class Way:
+class ProbedDirection:
     """The sockets for probing one direction between two hosts, and the results so far."""
 
     def __init__(self, sender: socket.socket, receiver: socket.socket) -> None:
@@ -91,7 +91,7 @@ class Way:
         }
 
 
-def measure(ways: Sequence[Way], plan: Plan) -> None:
+def measure(ways: Sequence[ProbedDirection], plan: Plan) -> None:
     """Send the planned datagrams in all the given directions concurrently, and wait for them to arrive."""
     if not 0 < plan.count <= _COUNT_MAX:
         raise ValueError(f"count must be from 1 to {_COUNT_MAX}, got {plan.count}")

@@ -120,7 +120,7 @@ class Queue:
         )
 
 
-class Wander:
+class SmoothJitter:
     """A random delay that varies smoothly, so that jitter does not reorder packets.
 
     The delay is interpolated linearly between points drawn uniformly from delay ± jitter. Consecutive points are
@@ -181,7 +181,7 @@ class HoldInOrder(Handler):
     def __init__(self, queue: Queue, conditions: Conditions, rng: random.Random) -> None:
         super().__init__(queue)
         self._held: deque[tuple[int, int]] = deque()  # (due time in ns, packet id)
-        self._wander = Wander(int(conditions.delay_ms * 1e6), int(conditions.jitter_ms * 1e6), rng)
+        self._wander = SmoothJitter(int(conditions.delay_ms * 1e6), int(conditions.jitter_ms * 1e6), rng)
 
     @property
     def due_ns(self) -> int | None:

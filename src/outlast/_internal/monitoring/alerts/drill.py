@@ -247,7 +247,7 @@ async def run_alert_drill(
         own_rules(cluster, rules, say) as own,
     ):
         await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
-        await _calm(cluster, log, say)
+        await _wait_for_no_alerts(cluster, log, say)
 
         async def run_episodes() -> None:
             if isinstance(cluster, HasServers):
@@ -317,7 +317,7 @@ async def _episode(
         return Episode(case.cause, case.expected, case.allowed, start, due, now_ns())
     await _start_all(stage.cluster)
     await wait_until_ready(stage.cluster, WHOLE_TIMEOUT_S)
-    await _calm(stage.cluster, log, say)
+    await _wait_for_no_alerts(stage.cluster, log, say)
     return Episode(case.cause, case.expected, case.allowed, start, due, now_ns())
 
 
@@ -328,7 +328,7 @@ async def _start_all(cluster: Cluster) -> None:
             await start_member(cluster, member.name)
 
 
-async def _calm(cluster: Cluster, log: AlertLog, say: Callable[[str], None]) -> None:
+async def _wait_for_no_alerts(cluster: Cluster, log: AlertLog, say: Callable[[str], None]) -> None:
     """Wait until no built-in alert is firing. On timeout, raise ClusterError with the names of the firing alerts."""
 
     async def missing() -> str:

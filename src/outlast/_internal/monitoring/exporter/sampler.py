@@ -45,10 +45,10 @@ class Sampler:
             for node in self.state.nodes.values():
                 group.create_task(self._watch(node))
             if self._manager is not None:
-                group.create_task(self._every_round(self._look_at_managers))
+                group.create_task(self._every_round(self._probe_managers))
             if self._config.dcs and (look := self._probes.store) is not None:
-                group.create_task(self._every_round(lambda: self._look_at_store(look)))
-            group.create_task(self._every_round(self._look_at_run))
+                group.create_task(self._every_round(lambda: self._probe_store(look)))
+            group.create_task(self._every_round(self._read_live_run))
 
     async def _watch(self, node: NodeSamples) -> None:
         """Probe one node at each interval, reusing the connection until it fails."""
@@ -70,14 +70,14 @@ class Sampler:
             node.took_s = seconds_between(start, now_ns())
             self.state.follow(now_ns())
 
-    async def _look_at_managers(self) -> None:
+    async def _probe_managers(self) -> None:
         assert self._manager is not None
         self.state.managers = await self._manager.sample()
 
-    async def _look_at_store(self, look: StoreProbe) -> None:
+    async def _probe_store(self, look: StoreProbe) -> None:
         self.state.store = await look(self._config.dcs)
 
-    async def _look_at_run(self) -> None:
+    async def _read_live_run(self) -> None:
         self.state.live = read_live(self._folder)
 
     async def _every_round(self, look: Callable[[], Awaitable[None]]) -> None:

@@ -33,7 +33,7 @@ from outlast._internal.places.attached.spec import (
     AttachedSpec,
     validated,
 )
-from outlast._internal.postgres.servers.remote_probe import ServerSighting, servers_of
+from outlast._internal.postgres.servers.remote_probe import ProbedServer, servers_of
 
 LOG: Final = logging.getLogger("outlast.plugins.attached.attachment")
 
@@ -238,7 +238,7 @@ async def _with_scope(cluster: AttachedCluster) -> AttachedSpec:
     return attached
 
 
-def _system_id(attached: AttachedSpec, seen: Sequence[ServerSighting]) -> str:
+def _system_id(attached: AttachedSpec, seen: Sequence[ProbedServer]) -> str:
     """Return the system identifier of the servers. Raises ClusterError if they disagree, or differ from the file."""
     told = {server.survey.system_id: server for server in seen if server.survey is not None}
     if attached.system_id and attached.system_id not in told:

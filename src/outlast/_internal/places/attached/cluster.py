@@ -31,7 +31,7 @@ from outlast._internal.postgres.routes.connection import ROLES
 from outlast._internal.postgres.servers.any_encoding import open_connection
 from outlast._internal.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_TIMEOUT_MS
 from outlast._internal.postgres.servers.foreign_cluster import as_view, describe
-from outlast._internal.postgres.servers.remote_probe import LOOK_TIMEOUT_S, ServerSighting, ask, defaults
+from outlast._internal.postgres.servers.remote_probe import LOOK_TIMEOUT_S, ProbedServer, ask, defaults
 from outlast._internal.postgres.servers.views import Connection, fetch_within
 
 if TYPE_CHECKING:
@@ -147,7 +147,7 @@ class AttachedServers(FeaturedServers):
         await self.reach()
         return await self.identity.verify([*self.witnesses, *through], targets)
 
-    async def look(self) -> tuple[ServerSighting, ...]:
+    async def look(self) -> tuple[ProbedServer, ...]:
         """Probe all servers concurrently. The result for an unreachable server holds the error."""
         await self.reach()
         nodes = self.attached.nodes
@@ -156,13 +156,13 @@ class AttachedServers(FeaturedServers):
         wait = {} if self.relayed_timeouts is None else {"connect_timeout": str(int(LOOK_TIMEOUT_S))}
         return tuple(await asyncio.gather(*(ask(wait | self.params(node), node.name) for node in nodes)))
 
-    async def refresh_sync(self, seen: Sequence[ServerSighting] | None = None) -> None:
+    async def refresh_sync(self, seen: Sequence[ProbedServer] | None = None) -> None:
         """Read the cluster's synchronous replication mode, and store it in ``sync``, ``attached`` and ``spec``.
 
         Args:
             seen: Fresh probe results, to avoid probing the servers again.
         """
-        ours = [server for server in seen or await self.look() if self._is_ours(server)]
+        ours = [server for server in seen or await self.look() if self._belongs_to_cluster(server)]
         self.sync = sync = await read_sync(ours, self._sync_manager())
         self.attached = replace(self.attached, sync=sync.mode)
         if sync.mode != UNKNOWN:
@@ -181,7 +181,8 @@ class AttachedServers(FeaturedServers):
     async def view(self) -> ClusterView:
         """Return the cluster's current state. A server from a different cluster counts as unreachable."""
         seen = [
-            server if self._is_ours(server) else replace(server, survey=None) for server in await self.look()
+            server if self._belongs_to_cluster(server) else replace(server, survey=None)
+            for server in await self.look()
         ]
         return as_view(describe(tuple(server.place for server in seen), seen, None), self._nodes)
 
@@ -265,7 +266,7 @@ class AttachedServers(FeaturedServers):
     def stated_client_dsn(self) -> str:
         return self.attached.clients or ""
 
-    def _is_ours(self, seen: ServerSighting) -> bool:
+    def _belongs_to_cluster(self, seen: ProbedServer) -> bool:
         """Return whether a server belongs to the attached cluster. A forwarded port may now lead elsewhere."""
         return seen.survey is not None and self.attached.system_id in ("", seen.survey.system_id)
 

@@ -35,7 +35,7 @@ from outlast._internal.places.attached.scopes import matching_scopes, scopes_of
 from outlast._internal.places.attached.spec import AttachedNode, AttachedSpec, as_name
 from outlast._internal.places.attached.sync_mode import reading_of
 from outlast._internal.postgres.servers.any_encoding import open_connection
-from outlast._internal.postgres.servers.foreign_cluster import ForeignCluster, look
+from outlast._internal.postgres.servers.foreign_cluster import ForeignCluster, inspect_cluster
 from outlast._internal.postgres.servers.remote_probe import (
     CONNECT_TIMEOUT_S,
     defaults,
@@ -81,7 +81,7 @@ async def discover(sources: Sequence[str], name: str | None, tls: ApiTls | None 
         else:
             found.params = servers_of(source, "DSN")[0]
             if not await _ask_for_listed(source, found):
-                found.cluster = await look(source)
+                found.cluster = await inspect_cluster(source)
     if found.cluster is not None and found.manager == NO_MANAGER:
         await ask_beside_servers(found.cluster.nodes, found)
     if found.manager == NO_MANAGER:
@@ -189,7 +189,7 @@ async def _prefer_listed(found: _Findings) -> None:
     params = {**found.params, "require_auth": "!password", "host": hosts, "port": ports}
     params.pop("hostaddr", None)
     with contextlib.suppress(ClusterError):
-        cluster = await look(make_conninfo("", **params))
+        cluster = await inspect_cluster(make_conninfo("", **params))
         preferred = replace(found, cluster=cluster, params=params)
         if len(cluster.versions) >= min(len(seen), len(listed)) and await _share_a_server(found, preferred):
             found.cluster, found.params = cluster, params

@@ -27,7 +27,7 @@ from outlast._internal.lab.interfaces.remote import CollectedLogs
 from outlast._internal.places.attached.machines import HERE, Machines
 from outlast._internal.places.attached.spec import AttachedSpec
 from outlast._internal.places.attached.units import HostUnits
-from outlast._internal.results.history.history import Said
+from outlast._internal.results.history.history import LogExcerpt
 
 TIMEOUT_S: Final = 45.0
 _BEFORE_S: Final = 30.0
@@ -125,7 +125,7 @@ class HostLogs:
             f"{host} rebooted, and started again at {(at_ns - since_ns) / NS_PER_S:.1f} s"
             for at_ns, host in boots
         ]
-        events = tuple(Said(at_ns, host, "Warning Reboot", "the host booted") for at_ns, host in boots)
+        events = tuple(LogExcerpt(at_ns, host, "Warning Reboot", "the host booted") for at_ns, host in boots)
         return CollectedLogs(events, tuple(notes), self._rules() if self._hosts else "")
 
     def _rules(self) -> str:

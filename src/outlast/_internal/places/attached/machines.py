@@ -31,8 +31,8 @@ from outlast._internal.lab.hosts.attached.transport import (
     ANSWER_TIMEOUT_S,
     DOCKER,
     SSH,
-    CarriedAgent,
     MachineAccess,
+    RemoteAgentClient,
 )
 from outlast._internal.lab.hosts.attached.tunnel import Tunnel
 from outlast._internal.lab.hosts.base import ProcessInfo
@@ -43,7 +43,7 @@ from outlast._internal.postgres.servers.dsn import TCP_USER_TIMEOUT_MS, per_host
 from outlast._internal.postgres.servers.remote_probe import is_local, one_line
 from outlast._internal.postgres.servers.settings import POSTGRES_PORT
 from outlast._internal.postgres.servers.views import fetch_within
-from outlast._internal.results.history.history import Said
+from outlast._internal.results.history.history import LogExcerpt
 
 _LOG: Final = logging.getLogger("outlast.plugins.attached.machines")
 
@@ -110,7 +110,7 @@ class Machines:
         self._servers = servers
         self._identities = folder / _IDENTITIES
         self._nodes = [node.name for node in attached.nodes]
-        self._agents: dict[str, CarriedAgent] = {}
+        self._agents: dict[str, RemoteAgentClient] = {}
         self.access = {
             node.name: MachineAccess(node.via, attached.python, attached.sudo, attached.ssh_options)
             for node in attached.nodes
@@ -139,7 +139,7 @@ class Machines:
         """What each machine reported when its latest agent started."""
         self.reboots: dict[tuple[str, str], int] = {}
         """When each reboot happened, in monotonic nanoseconds, by the machine's name and its previous boot ID."""
-        self.events: list[Said] = []
+        self.events: list[LogExcerpt] = []
         """The events that Outlast itself noticed on the machines. They are added to the logs copied from there."""
         self.owed: dict[str, list[str]] = {}
         """The units that must run again after a reboot or power-off before the cluster is healthy, by machine."""
@@ -235,7 +235,7 @@ class Machines:
             dsns.append(make_conninfo(dsn, hostaddr=",".join(addresses)))
         return dsns
 
-    async def agent(self, name: str) -> CarriedAgent:
+    async def agent(self, name: str) -> RemoteAgentClient:
         """Return a machine's agent, starting a new one if the connection was lost. Raises HostError."""
         if name not in self.access:
             raise HostError(f"Outlast has no access to {name}; set `via` for the host")
@@ -245,7 +245,7 @@ class Machines:
                 self._facts.pop(name, None)
             if name not in self._agents:
                 self._agents[name], self.access[name] = await start_with_python(
-                    CarriedAgent.start, name, self.access[name]
+                    RemoteAgentClient.start, name, self.access[name]
                 )
                 self._is_new.add(name)
             if name in self._is_new:

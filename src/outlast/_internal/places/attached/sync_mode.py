@@ -14,7 +14,7 @@ from typing import Final, Literal, Protocol, runtime_checkable
 from outlast._internal.base.config.cluster import Sync
 from outlast._internal.deployment.formats.standby_names import standby_names
 from outlast._internal.postgres.servers.failover_cost import WAITING
-from outlast._internal.postgres.servers.remote_probe import ServerSighting
+from outlast._internal.postgres.servers.remote_probe import ProbedServer
 
 UNKNOWN: Final = "unknown"
 
@@ -80,7 +80,7 @@ class SyncReading:
         )
 
 
-async def read_sync(seen: Sequence[ServerSighting], manager: object) -> SyncReading:
+async def read_sync(seen: Sequence[ProbedServer], manager: object) -> SyncReading:
     """Return the mode according to the servers and, if there is one, their manager."""
     policy = None
     if isinstance(manager, HasSyncPolicy):

@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from outlast._internal.lab.interfaces.probes import ObservationSink
     from outlast._internal.places.attached.managers import PrimaryManager
     from outlast._internal.places.kubernetes.relay_manifest import RelayPlan
-    from outlast._internal.postgres.servers.remote_probe import ServerSighting
+    from outlast._internal.postgres.servers.remote_probe import ProbedServer
 
 LOG: Final = logging.getLogger("outlast.plugins.kubernetes.cluster")
 
@@ -196,7 +196,7 @@ class KubernetesCluster(AttachedCluster):
         """Return the error if the relay pod has been failing to start for a long time, or else ""."""
         return self.link.lasting_failure
 
-    async def look(self) -> tuple[ServerSighting, ...]:
+    async def look(self) -> tuple[ProbedServer, ...]:
         """Sample the state of every server. Each result has the pod's own address, or its name if it has none."""
         seen = await super().look()
         if not self._has_warned and (renamed := self._renamed(self.link.watch.pods)):
@@ -405,7 +405,7 @@ class KubernetesCluster(AttachedCluster):
             },
         )
 
-    async def refresh_sync(self, seen: Sequence[ServerSighting] | None = None) -> None:
+    async def refresh_sync(self, seen: Sequence[ProbedServer] | None = None) -> None:
         """Read the cluster's synchronous replication mode.
 
         With CloudNativePG, also record the settings of its Cluster resource, so that the report's advice matches
@@ -433,7 +433,7 @@ class KubernetesCluster(AttachedCluster):
     def _renamed(self, pods: Mapping[str, Pod]) -> UnavailableError | None:
         return renamed_pods(self.attached, pods, self.link.bystanders)
 
-    def _in_pod_network(self, seen: ServerSighting) -> ServerSighting:
+    def _in_pod_network(self, seen: ProbedServer) -> ProbedServer:
         node, watch = self.attached.node(seen.name), self.link.watch
         pod, error = watch.pods.get(node.host), seen.error.rpartition(f"port {seen.port} failed: ")[2]
         if error and (reason := self._not_running(node.host)):

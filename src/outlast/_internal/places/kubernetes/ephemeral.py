@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.errors import HostError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled_deadline_ns
-from outlast._internal.lab.hosts.attached.transport import CarriedAgent, MachineAccess
+from outlast._internal.lab.hosts.attached.transport import MachineAccess, RemoteAgentClient
 from outlast._internal.places.kubernetes import keeper
 from outlast._internal.places.kubernetes.kubectl import KubectlError, KubectlFailure
 from outlast._internal.places.kubernetes.pod import Pod
@@ -103,7 +103,7 @@ class HeldFault:
     """
 
     pod: Pod
-    agent: CarriedAgent
+    agent: RemoteAgentClient
     keys: list[str] = field(default_factory=list)
     before: dict[str, Any] = field(default_factory=dict)
     upkeep: asyncio.Task[None] | None = None
@@ -132,12 +132,12 @@ class EphemeralAgents:
 
     def __init__(self, cluster: DatabasePods) -> None:
         self._cluster = cluster
-        self._agents: dict[tuple[str, ContainerUse], CarriedAgent] = {}
+        self._agents: dict[tuple[str, ContainerUse], RemoteAgentClient] = {}
         self._starting: dict[tuple[str, ContainerUse], asyncio.Lock] = defaultdict(asyncio.Lock)
         self._surveyed: set[ContainerUse] = set()
         self.refusals: dict[ContainerUse, str] = {}
         self.held: dict[str, HeldFault] = {}
-        self.on_nodes: dict[str, CarriedAgent] = {}
+        self.on_nodes: dict[str, RemoteAgentClient] = {}
         self.peers: PodPeers | None = None
         self.knows_api_service = self.knows_streaming = False
         self.policies = PolicyState()
@@ -163,7 +163,7 @@ class EphemeralAgents:
         await asyncio.gather(*map(ask, new))
         self._surveyed |= new
 
-    async def agent(self, pod: Pod, use: ContainerUse) -> CarriedAgent:
+    async def agent(self, pod: Pod, use: ContainerUse) -> RemoteAgentClient:
         """Return a pod's agent. A container is added unless one is running. Raises UnavailableError, HostError."""
         key = pod.uid, use
         async with self._starting[key]:
@@ -192,7 +192,7 @@ class EphemeralAgents:
                 self.clean_up.push_async_exit(policy)
             await asyncio.gather(*(agent.close() for agent in agents.values()))
 
-    async def _start(self, pod: Pod, use: ContainerUse) -> CarriedAgent:
+    async def _start(self, pod: Pod, use: ContainerUse) -> RemoteAgentClient:
         if running := _running(pod, use):
             try:
                 return await self._enter(pod, running, use)
@@ -206,11 +206,11 @@ class EphemeralAgents:
         await self._wait_until_running(pod, name, (await self._cluster.relay_plan()).image_name)
         return await self._enter(pod, name, use)
 
-    async def _enter(self, pod: Pod, container: str, use: ContainerUse) -> CarriedAgent:
+    async def _enter(self, pod: Pod, container: str, use: ContainerUse) -> RemoteAgentClient:
         via = self._cluster.kubectl.exec_argv(pod.name, container)
         python = (await self._cluster.relay_plan()).python
         access = MachineAccess(via, python, journal_folders=(use.journal_folder, "/tmp"))
-        return await CarriedAgent.start(pod.name, access)
+        return await RemoteAgentClient.start(pod.name, access)
 
     async def _add(self, pod: Pod, use: ContainerUse, *options: str) -> str:
         """Add a container and return its name. Raises ContainerRefusedError, KubectlError."""

@@ -14,7 +14,7 @@ from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import HostError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled_deadline_ns
 from outlast._internal.drill.faults.base import Effect, End, Fault, Injection
-from outlast._internal.lab.hosts.attached.transport import SILENCE_S, CarriedAgent
+from outlast._internal.lab.hosts.attached.transport import SILENCE_S, RemoteAgentClient
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.places.attached.faults.steps import MachineAction, actions_of, in_words
 from outlast._internal.places.kubernetes.cluster import KubernetesCluster
@@ -50,7 +50,7 @@ class EphemeralFault(Fault):
     async def prove(self, held: HeldFault) -> Effect:
         """Verify that the fault is in effect in one pod."""
 
-    async def check_pod(self, pod: Pod, agent: CarriedAgent, params: Mapping[str, JSON]) -> None:
+    async def check_pod(self, pod: Pod, agent: RemoteAgentClient, params: Mapping[str, JSON]) -> None:
         """Raise UnavailableError if the fault cannot take effect in this pod."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:

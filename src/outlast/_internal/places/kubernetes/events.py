@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.deployment.log_text import clean
-from outlast._internal.results.history.history import Said
+from outlast._internal.results.history.history import LogExcerpt
 
 _STANDING: Final = frozenset({"DNSConfigForming", "MissingClusterDNS"})
 """The Event reasons to ignore: warnings about a node's configuration, which the kubelet repeats at each pod sync."""
@@ -25,7 +25,7 @@ def events_since(
     since_ns: int,
     ahead_ns: int,
     secrets: Iterable[str] = (),
-) -> Iterator[Said]:
+) -> Iterator[LogExcerpt]:
     """Yield the Events that concern the given objects.
 
     Args:
@@ -50,6 +50,8 @@ def events_since(
         source = clean(f"{item.get('type') or 'Normal'} {item.get('reason') or ''}")
         text = clean(item.get("message") or "", secrets)
         if first_ns < earliest_ns:
-            yield Said(last_ns, name, source, text)
+            yield LogExcerpt(last_ns, name, source, text)
         else:
-            yield Said(first_ns, name, source, text, series.get("count") or item.get("count") or 1, last_ns)
+            yield LogExcerpt(
+                first_ns, name, source, text, series.get("count") or item.get("count") or 1, last_ns
+            )

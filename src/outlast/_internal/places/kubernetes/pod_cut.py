@@ -12,7 +12,7 @@ from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import HostError, OutlastError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.drill.faults.base import Effect, Injection
-from outlast._internal.lab.hosts.attached.transport import CarriedAgent
+from outlast._internal.lab.hosts.attached.transport import RemoteAgentClient
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.net.base import Packets
 from outlast._internal.lab.net.netlink import encode_batch
@@ -64,7 +64,7 @@ class PodCut(EphemeralFault):
         await self._check_addresses()
         await super().set_up(cluster, on, params)
 
-    async def check_pod(self, pod: Pod, agent: CarriedAgent, params: Mapping[str, JSON]) -> None:
+    async def check_pod(self, pod: Pod, agent: RemoteAgentClient, params: Mapping[str, JSON]) -> None:
         """Learn the address of the API server's Service, which Kubernetes gives to every container."""
         peers = await self._peers()
         if self.cluster.attached.dcs or self.agents.knows_api_service:

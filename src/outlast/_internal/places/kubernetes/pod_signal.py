@@ -9,7 +9,7 @@ from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ConfigError, HostError, UnavailableError
 from outlast._internal.drill.faults.base import Effect, End, Injection
 from outlast._internal.drill.faults.process.process_signal import MANAGER, SERVER
-from outlast._internal.lab.hosts.attached.transport import CarriedAgent
+from outlast._internal.lab.hosts.attached.transport import RemoteAgentClient
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.places.attached.faults.steps import MachineAction
 from outlast._internal.places.kubernetes.ephemeral import HeldFault
@@ -45,7 +45,7 @@ class PodSignal(EphemeralFault):
                 hint=f"choose one of: {', '.join(self._programs)}",
             )
 
-    async def check_pod(self, pod: Pod, agent: CarriedAgent, params: Mapping[str, JSON]) -> None:
+    async def check_pod(self, pod: Pod, agent: RemoteAgentClient, params: Mapping[str, JSON]) -> None:
         """Reject a program that runs as PID 1, which ignores SIGSTOP and SIGKILL from inside its own PID namespace.
 
         Pausing Patroni is an exception. As PID 1, it only forwards signals to a child that does all the work,

@@ -14,7 +14,7 @@ from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import HostError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
 from outlast._internal.drill.faults.base import Effect, Fault, Injection
-from outlast._internal.lab.hosts.attached.transport import CarriedAgent, MachineAccess
+from outlast._internal.lab.hosts.attached.transport import MachineAccess, RemoteAgentClient
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.places.attached.faults.network import KNOCK_S, answering
 from outlast._internal.places.kubernetes import janitor
@@ -182,7 +182,7 @@ class PolicyCut(Fault):
             if not await cuts_open_connections(self._kubectl, python, inside, witness):
                 return f"open connections still worked {ENFORCE_S:g} s after a test policy denied them"
             access = MachineAccess(self._kubectl.exec_argv(witness.name), python)
-            agent = await CarriedAgent.start(witness.name, access)
+            agent = await RemoteAgentClient.start(witness.name, access)
             kept.push_async_callback(agent.close)
             self._cluster.ephemeral.clean_up.push_async_exit(kept.pop_all())
         self._state.witness = witness, agent

@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from outlast._internal.base.errors import HostError
 from outlast._internal.base.timeout_scaling import scaled
-from outlast._internal.lab.hosts.attached.transport import CarriedAgent
+from outlast._internal.lab.hosts.attached.transport import RemoteAgentClient
 from outlast._internal.places.kubernetes import janitor
 from outlast._internal.places.kubernetes.fence import ECHO_PORT, FENCE, replacing_fence
 from outlast._internal.places.kubernetes.kubectl import TIMEOUT_S, Kubectl, stop
@@ -72,7 +72,7 @@ class PolicyState:
     """
 
     problem: str = ""
-    witness: tuple[Pod, CarriedAgent] | None = None
+    witness: tuple[Pod, RemoteAgentClient] | None = None
     in_force: dict[str, contextlib.AsyncExitStack] = field(default_factory=dict)
 
 

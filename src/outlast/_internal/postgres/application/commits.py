@@ -62,7 +62,7 @@ class Transaction(NamedTuple):
     prepare: Commit | None = None
 
 
-class _Sighting(NamedTuple):
+class _CommitSamples(NamedTuple):
     """What the samples of the primary show about one commit.
 
     Attributes:
@@ -133,7 +133,7 @@ class TermCommits:
         self._received = list(accumulate((max(sample.received, default=0) for sample in samples), max))
         self._last_of = {sample.connection: sample for sample in samples}
         self._recorded_ns: dict[int, int] = {}
-        self._seen: list[_Sighting] = []
+        self._seen: list[_CommitSamples] = []
         decoder = Decoder(term.wal.page, prepared)
         for commit in decoder.commits(term.wal.start, term.wal.end):
             for xid in commit.xids:
@@ -216,7 +216,7 @@ class TermCommits:
                 count += sum(self._recorded_ns.get(xid, NEVER) > last.clock_ns for xid in xids)
         return count
 
-    def _observe(self, commit: Commit, written: Written, *, is_prepare: bool = False) -> _Sighting:
+    def _observe(self, commit: Commit, written: Written, *, is_prepare: bool = False) -> _CommitSamples:
         samples, xid = self._samples, commit.xids[0]
         index = max(0, bisect_left(self._flushed, commit.lsn) - 1)
         has_waited, earliest_ns = False, 0
@@ -236,7 +236,7 @@ class TermCommits:
         # A fault may have moved the server's clock, so clamp the commit's timestamp to the times of the samples.
         began_ns = min(seen_ns, commit.clock_ns - sample.clock_ns + sample.at_ns)
         ended_ns = max(began_ns, earliest_ns) + 1
-        return _Sighting(commit, written, index, is_visible, has_waited, began_ns, ended_ns, seen_ns)
+        return _CommitSamples(commit, written, index, is_visible, has_waited, began_ns, ended_ns, seen_ns)
 
     def _has_prepared(self, prepare: Commit, index: int) -> bool:
         """Return whether the sample at ``index`` shows that PREPARE TRANSACTION had returned to the client.
@@ -247,12 +247,12 @@ class TermCommits:
         was_flushed = index > 0 and self._flushed[index - 1] >= prepare.lsn
         return was_flushed and prepare.xids[0] not in self._samples[index].waiting
 
-    def _is_unconfirmed(self, seen: _Sighting) -> bool:
+    def _is_unconfirmed(self, seen: _CommitSamples) -> bool:
         """Return whether a commit became visible under synchronous replication although no standby had received it."""
         around = self._samples[max(0, seen.sample - 1) : seen.sample + 2]
         return all(sample.is_sync for sample in around) and seen.commit.lsn > self._received[seen.sample]
 
-    def _ack_of_either_phase(self, seen: _Sighting, surviving_lsn: int) -> Ack:
+    def _ack_of_either_phase(self, seen: _CommitSamples, surviving_lsn: int) -> Ack:
         """Return whether the program got an acknowledgement for a commit that did not survive.
 
         If it is a two-phase commit whose PREPARE did not survive either, an acknowledgement of the PREPARE counts too.
@@ -262,7 +262,7 @@ class TermCommits:
             acks.add(self._ack_of_discarded(self._observe(prepare, seen.written, is_prepare=True)))
         return next(ack for ack in (Ack.YES, Ack.UNCERTAIN, Ack.NO) if ack in acks)
 
-    def _ack_of_discarded(self, seen: _Sighting) -> Ack:
+    def _ack_of_discarded(self, seen: _CommitSamples) -> Ack:
         sample = self._samples[seen.sample]
         if sample.is_sync and (seen.has_waited or self._always_waits):
             if not seen.is_visible:
@@ -275,7 +275,7 @@ class TermCommits:
         is_certain = seen.written.author is not Author.SCHEMA and self._could_reply(seen, sample)
         return Ack.YES if is_certain else Ack.UNCERTAIN
 
-    def _could_reply(self, seen: _Sighting, sample: PrimarySample) -> bool:
+    def _could_reply(self, seen: _CommitSamples, sample: PrimarySample) -> bool:
         """Return whether the server and the program's connections stayed up long enough to deliver a commit's reply."""
         replied_ns = seen.seen_ns + _REPLY_NS
         if any(

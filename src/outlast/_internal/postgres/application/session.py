@@ -28,7 +28,7 @@ from outlast._internal.drill.run.stored_configuration import known_secrets
 from outlast._internal.drill.workloads.base import LoadContext
 from outlast._internal.drill.workloads.config import WORKER_ENV, WorkerConfig
 from outlast._internal.drill.workloads.programs import ProgramNotStartedError
-from outlast._internal.lab.clusters.health import wait_until_whole
+from outlast._internal.lab.clusters.health import wait_until_healthy
 from outlast._internal.lab.hosts.base import Program
 from outlast._internal.lab.interfaces.safety import ConfinesLoad
 from outlast._internal.postgres.application import (
@@ -162,7 +162,7 @@ class ProgramSession:
                 await self._host.signal(signal.SIGKILL, pids=[process.pid], tree=True)
         if code:
             raise self._not_started(f"the set-up failed with exit code {code}")
-        await wait_until_whole(self._cluster, _CATCH_UP_S, frozenset())
+        await wait_until_healthy(self._cluster, _CATCH_UP_S, frozenset())
 
     async def wait_until_working(self, first_fault_s: float | None) -> None:
         """Wait until the program is working, and then observe its normal activity. Raises ProgramNotStartedError.

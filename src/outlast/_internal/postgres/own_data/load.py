@@ -20,7 +20,7 @@ from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
 from outlast._internal.base.secrets import redacted_log
 from outlast._internal.base.timeout_scaling import scaled
-from outlast._internal.lab.clusters.health import wait_until_whole
+from outlast._internal.lab.clusters.health import wait_until_healthy
 from outlast._internal.lab.interfaces.base import Cluster, HasPrimary, HasServers, Progress
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.postgres.builds.extensions import extension_advice
@@ -108,7 +108,7 @@ async def load_data(cluster: Cluster, progress: Progress) -> None:
                 await _query(connection, "CHECKPOINT")
     except (psycopg.Error, OSError) as error:
         raise ClusterError(f"cannot load the data: {str(error).strip()}") from error
-    await wait_until_whole(cluster, timeout_s)
+    await wait_until_healthy(cluster, timeout_s)
     progress(f"loaded and replicated the data in {seconds_between(start_ns, now_ns()):.1f} s")
 
 

@@ -17,7 +17,7 @@ import psycopg
 from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.timeout_scaling import scaled
-from outlast._internal.lab.clusters.health import wait_until_whole
+from outlast._internal.lab.clusters.health import wait_until_healthy
 from outlast._internal.lab.interfaces.base import Cluster, HasServers
 from outlast._internal.postgres.own_data.section import DATA
 from outlast._internal.postgres.own_data.source import stamp
@@ -135,7 +135,7 @@ async def return_to(baseline: Baseline, cluster: Cluster, *, same_primary: bool)
         drops = "".join(f"DROP {kind} IF EXISTS {identity} CASCADE;" for kind, identity in created)
         async with _connected(cluster, primary) as connection:
             await within(connection, connection.execute(drops.encode()), scaled(QUERY_TIMEOUT_S))
-    await wait_until_whole(cluster, HEALTHY_TIMEOUT_S)
+    await wait_until_healthy(cluster, HEALTHY_TIMEOUT_S)
     for place, rows in (await _facts(cluster, primary)).items():
         if changed := rows ^ baseline.facts[place]:
             raise ClusterError(f"{', '.join(sorted({row[0] for row in changed}))} changed in {place}")

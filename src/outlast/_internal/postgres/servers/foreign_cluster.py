@@ -18,7 +18,7 @@ from outlast._internal.postgres.servers.failover_cost import WAITED_FOR, Expecte
 from outlast._internal.postgres.servers.inspection import SeenSlot, SeenStandby, Survey
 from outlast._internal.postgres.servers.remote_probe import (
     SERVERS_MAX,
-    ServerSighting,
+    ProbedServer,
     ask,
     is_local,
     servers_of,
@@ -62,7 +62,7 @@ class ForeignCluster:
     remarks: tuple[str, ...]
 
 
-async def look(dsn: str) -> ForeignCluster:
+async def inspect_cluster(dsn: str) -> ForeignCluster:
     """Inspect the cluster behind a libpq connection string, which may list several hosts.
 
     The servers are queried concurrently, each with a timeout.
@@ -84,7 +84,7 @@ async def look(dsn: str) -> ForeignCluster:
     return describe(tuple(f"{host['host']}:{host['port']}" for host in hosts), seen, later)
 
 
-def describe(asked: tuple[str, ...], seen: Sequence[ServerSighting], later: Survey | None) -> ForeignCluster:
+def describe(asked: tuple[str, ...], seen: Sequence[ProbedServer], later: Survey | None) -> ForeignCluster:
     """Combine the servers' responses into a description of the cluster, without any I/O.
 
     Args:
@@ -159,9 +159,7 @@ def _missing(nodes: Sequence[NodeView], primaries: Sequence[str]) -> str:
     return ""
 
 
-def _nodes(
-    seen: Sequence[ServerSighting], newest: tuple[ServerSighting, Survey] | None
-) -> tuple[NodeView, ...]:
+def _nodes(seen: Sequence[ProbedServer], newest: tuple[ProbedServer, Survey] | None) -> tuple[NodeView, ...]:
     """Return every server that was queried, and every standby that is known only from the primary's statistics."""
     left = list(newest[1].standbys) if newest else []
     nodes: dict[str, NodeView] = {}
@@ -172,7 +170,7 @@ def _nodes(
                 name, Role.STANDBY, sighting.host, sighting.port, None, "unreachable", False
             )
             continue
-        standby = _told_of(sighting, sighting.survey, left, seen)
+        standby = _replication_row(sighting, sighting.survey, left, seen)
         if standby is not None:
             left.remove(standby)
         name = _name(sighting, sighting.survey)
@@ -182,12 +180,12 @@ def _nodes(
         nodes[name] = _reached(name, sighting, sighting.survey, standby, newest, seen)
     for standby in left:
         if standby.name not in nodes:
-            nodes[standby.name] = _only_told(standby, newest)
+            nodes[standby.name] = _unreached_standby(standby, newest)
     return tuple(nodes.values())
 
 
-def _told_of(
-    sighting: ServerSighting, facts: Survey, told: Sequence[SeenStandby], seen: Sequence[ServerSighting]
+def _replication_row(
+    sighting: ProbedServer, facts: Survey, told: Sequence[SeenStandby], seen: Sequence[ProbedServer]
 ) -> SeenStandby | None:
     """Return a server's row in the primary's pg_stat_replication, or None.
 
@@ -227,7 +225,7 @@ def _may_stream(facts: Survey) -> bool:
 
 
 def _standby_state(
-    facts: Survey, told: SeenStandby | None, primary: Survey | None, seen: Sequence[ServerSighting]
+    facts: Survey, told: SeenStandby | None, primary: Survey | None, seen: Sequence[ProbedServer]
 ) -> str:
     """Return a standby's replication state. The result is "streaming" only if there is evidence of streaming."""
     if facts.paused:
@@ -256,11 +254,11 @@ def _standby_state(
 
 def _reached(
     name: str,
-    sighting: ServerSighting,
+    sighting: ProbedServer,
     facts: Survey,
     told: SeenStandby | None,
-    newest: tuple[ServerSighting, Survey] | None,
-    seen: Sequence[ServerSighting],
+    newest: tuple[ProbedServer, Survey] | None,
+    seen: Sequence[ProbedServer],
 ) -> NodeView:
     if not facts.view.in_recovery:
         state, healthy = "running", newest is not None and facts is newest[1]
@@ -288,7 +286,7 @@ def _reached(
     )
 
 
-def _newest_primary(seen: Sequence[ServerSighting]) -> tuple[ServerSighting, Survey] | None:
+def _newest_primary(seen: Sequence[ProbedServer]) -> tuple[ProbedServer, Survey] | None:
     """Return the primary that is furthest along the newest timeline, or None if no primary responded."""
     primaries = [
         (sighting, sighting.survey)
@@ -298,11 +296,11 @@ def _newest_primary(seen: Sequence[ServerSighting]) -> tuple[ServerSighting, Sur
     return max(primaries, key=lambda pair: (pair[1].view.timeline, pair[1].view.lsn), default=None)
 
 
-def _lag_bytes(newest: tuple[ServerSighting, Survey] | None, replayed: int | None) -> int | None:
+def _lag_bytes(newest: tuple[ProbedServer, Survey] | None, replayed: int | None) -> int | None:
     return max(0, newest[1].view.lsn - replayed) if newest and newest[1].view.lsn and replayed else None
 
 
-def _only_told(standby: SeenStandby, newest: tuple[ServerSighting, Survey] | None) -> NodeView:
+def _unreached_standby(standby: SeenStandby, newest: tuple[ProbedServer, Survey] | None) -> NodeView:
     return NodeView(
         standby.name,
         Role.STANDBY,
@@ -321,7 +319,7 @@ def _only_told(standby: SeenStandby, newest: tuple[ServerSighting, Survey] | Non
     )
 
 
-def _name(sighting: ServerSighting, facts: Survey) -> str:
+def _name(sighting: ProbedServer, facts: Survey) -> str:
     """Return a server's name: the caller's name for it, or else a standby's application_name, or else ``host:port``."""
     if sighting.name:
         return sighting.name
@@ -332,7 +330,7 @@ def _name(sighting: ServerSighting, facts: Survey) -> str:
 
 
 def _remarks(
-    answered: Sequence[tuple[ServerSighting, Survey]], primaries: Sequence[tuple[ServerSighting, Survey]]
+    answered: Sequence[tuple[ProbedServer, Survey]], primaries: Sequence[tuple[ProbedServer, Survey]]
 ) -> list[str]:
     remarks = []
     if len({facts.system_id for _one, facts in answered if facts.system_id}) > 1:
@@ -403,7 +401,7 @@ def _of_settings(facts: Survey) -> list[str]:
     return remarks
 
 
-async def _follow(seen: Sequence[ServerSighting], hosts: Sequence[Mapping[str, str]]) -> list[ServerSighting]:
+async def _follow(seen: Sequence[ProbedServer], hosts: Sequence[Mapping[str, str]]) -> list[ProbedServer]:
     """Query the upstream servers and standbys that the known servers report.
 
     Nothing is queried if all known hosts are local. Such a cluster is presumably on another network, behind forwarded
@@ -436,7 +434,7 @@ async def _follow(seen: Sequence[ServerSighting], hosts: Sequence[Mapping[str, s
     ]
 
 
-async def _later(seen: Sequence[ServerSighting], hosts: Sequence[Mapping[str, str]]) -> Survey | None:
+async def _later(seen: Sequence[ProbedServer], hosts: Sequence[Mapping[str, str]]) -> Survey | None:
     """Sample the primary again after a short delay.
 
     The second sample gives the WAL rate, and reveals a standby that only happened to be caught up in the first.

@@ -23,7 +23,7 @@ SERVERS_MAX: Final = 32
 
 
 @dataclass(frozen=True, slots=True)
-class ServerSighting:
+class ProbedServer:
     """The result of probing a server.
 
     Attributes:
@@ -106,7 +106,7 @@ def defaults(service: str | None = None) -> dict[str, str]:
     return {option.keyword.decode(): option.val.decode() for option in options if option.val}
 
 
-async def ask(params: Mapping[str, str], name: str = "") -> ServerSighting:
+async def ask(params: Mapping[str, str], name: str = "") -> ProbedServer:
     """Probe a server with a timeout. A failure is returned in the result's ``error`` instead of being raised."""
     host, port = params["host"], int(params["port"])
     settings = {
@@ -119,13 +119,13 @@ async def ask(params: Mapping[str, str], name: str = "") -> ServerSighting:
         async with asyncio.timeout(LOOK_TIMEOUT_S):
             connection = await open_connection(make_conninfo("", **settings), prepare_threshold=None)
             try:
-                return ServerSighting(host, port, await survey(connection), name=name)
+                return ProbedServer(host, port, await survey(connection), name=name)
             finally:
                 await connection.close()
     except TimeoutError:
-        return ServerSighting(host, port, None, f"no answer within {LOOK_TIMEOUT_S:g} s", name)
+        return ProbedServer(host, port, None, f"no answer within {LOOK_TIMEOUT_S:g} s", name)
     except (psycopg.Error, OSError) as error:
-        return ServerSighting(host, port, None, one_line(error), name)
+        return ProbedServer(host, port, None, one_line(error), name)
 
 
 def is_local(host: str) -> bool:

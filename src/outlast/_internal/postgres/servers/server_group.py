@@ -41,7 +41,7 @@ Look = tuple[views.ServerView | None, tuple[views.StandbyView, ...]]
 """The result of probing a node: its server's state (None if the server does not respond), and its standbys."""
 
 
-async def _look(connection: views.Connection) -> Look:
+async def _read_views(connection: views.Connection) -> Look:
     return await views.server_view(connection), await views.standby_views(connection)
 
 
@@ -111,7 +111,9 @@ class ServerGroup(FeaturedServers):
                 return await probe(
                     host.folder,
                     lambda: self.connect(node),
-                    lambda connection: views.within(connection, _look(connection), LOOK_TIMEOUT_S + 0.5),
+                    lambda connection: views.within(
+                        connection, _read_views(connection), LOOK_TIMEOUT_S + 0.5
+                    ),
                     psycopg.Error,
                 )
         except (psycopg.Error, OSError, TimeoutError):

@@ -27,7 +27,7 @@ RULE: Final = "=" * 32
 Screen = Callable[[str], None]
 
 
-class Diary:
+class SoakLogs:
     """Writes the log files of one soak. Raises ConfigError if the directory is not writable.
 
     Args:
@@ -70,7 +70,7 @@ class Diary:
             ]
         )
 
-    def __enter__(self) -> Diary:
+    def __enter__(self) -> SoakLogs:
         return self
 
     def __exit__(

@@ -38,7 +38,7 @@ from outlast._internal.postgres.servers.timeline_marks import sees_replication
 from outlast._internal.postgres.soak import figures
 from outlast._internal.postgres.soak.acked import Acked
 from outlast._internal.postgres.soak.cost import Meter
-from outlast._internal.postgres.soak.log_files import RULE, TITLE, Diary, node_line, progress_line
+from outlast._internal.postgres.soak.log_files import RULE, TITLE, SoakLogs, node_line, progress_line
 from outlast._internal.postgres.soak.plan import (
     ANY_STANDBY,
     NAME,
@@ -97,7 +97,7 @@ class Director(RunDriver):
         self,
         cluster: Cluster,
         times: SoakTimes,
-        diary: Diary,
+        diary: SoakLogs,
         progress: Progress,
         request: RunRequest,
     ) -> None:
@@ -195,7 +195,7 @@ class Director(RunDriver):
     async def review(self, record: RunRecord) -> tuple[RunRecord, More]:
         """Compare the nodes once more, and add the soak's own pass criteria and measurements to the run's result."""
         if record.complete and not record.trouble:
-            await self._last_look()
+            await self._final_comparison()
         if record.own_failure and not record.complete:
             self._ended = self._ended or f"ended early: {record.own_failure}"
         counted = figures.Counted(
@@ -254,7 +254,7 @@ class Director(RunDriver):
         await self._meter.look(self._subject.load)
         self._report(at_s, await self._validator.look())
 
-    async def _last_look(self) -> None:
+    async def _final_comparison(self) -> None:
         """Compare the nodes once more after the writes have stopped, and report the result only if there is a problem.
 
         The run's final read checks the rows too, but cannot identify those on a damaged page.

@@ -13,7 +13,7 @@ from outlast._internal.drill.run.conclude import RunResult
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.postgres.soak.cost import CostFigures
 from outlast._internal.postgres.soak.figures import SoakFigures
-from outlast._internal.postgres.soak.log_files import RULE, TITLE, Diary
+from outlast._internal.postgres.soak.log_files import RULE, TITLE, SoakLogs
 from outlast._internal.postgres.workloads.soak_writer import TABLE
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.report.findings import CheckResult
@@ -23,7 +23,7 @@ from outlast._internal.results.report.run_report import lateness_words
 WIDTH: Final = 60
 
 
-def close(diary: Diary, outcome: RunResult, cluster: Cluster, measured: SoakFigures) -> None:
+def close(diary: SoakLogs, outcome: RunResult, cluster: Cluster, measured: SoakFigures) -> None:
     """Log the soak's result, and write the summary report."""
     say = diary.line
     say(RULE)
@@ -103,7 +103,7 @@ def role_words(node: NodeSpec, first: str, last: str | None) -> str:
     return ended if began == ended else f"{ended} ({began} at the start)"
 
 
-def _final_lines(diary: Diary, outcome: RunResult, cluster: Cluster) -> list[str]:
+def _final_lines(diary: SoakLogs, outcome: RunResult, cluster: Cluster) -> list[str]:
     """Log and return each node's row count in the final read, and whether the nodes are consistent."""
     diary.line("FINAL VALIDATION", "REPORT")
     final = outcome.history.final

@@ -155,19 +155,19 @@ class Validator:
 
         Every query has a timeout.
         """
-        validation = await self._look()
+        validation = await self._probe_nodes()
         for _ in range(TRIES - 1):
             if validation.ok:
                 break
             await asyncio.sleep(AGAIN_S)
-            validation = await self._look()
+            validation = await self._probe_nodes()
         return validation
 
     async def close(self) -> None:
         for name in list(self._connections):
             await self._drop(name)
 
-    async def _look(self) -> Validation:
+    async def _probe_nodes(self) -> Validation:
         view = await self.cluster.view()
         names = [node.name for node in self.cluster.spec.nodes]
         nothing = Validation(view.primary, dict.fromkeys(names), ill=not_healthy(view, names))

@@ -78,7 +78,7 @@ async def _open_transactions(stage: Stage) -> Sequence[Finding]:
             )
             again_ns = now_ns()
             await asyncio.sleep(AFTER_S)
-        await toolkit.whole(stage)
+        await toolkit.wait_healthy(stage)
         await asyncio.sleep(1.0)
         waited_s = await _longest_wait_s(seen, again_ns)
     finally:

@@ -41,7 +41,7 @@ async def _failover_and_rejoin(stage: Stage) -> Sequence[Finding]:
             stage, old, began, stage.cluster.model.outage_s + FAILOVER_S_MAX
         )
         followed = await _until_primary(stage, new)
-    rejoin_s = await toolkit.whole(stage)
+    rejoin_s = await toolkit.wait_healthy(stage)
     back = (await stage.cluster.view()).node(old)
     return [
         queries.failover_finding(stage, took_s, f"time until {new} accepted a write after {old} was stopped"),

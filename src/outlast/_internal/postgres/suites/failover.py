@@ -73,7 +73,7 @@ async def _ten_records(stage: Stage) -> Sequence[Finding]:
         (after,) = await ask(stage, new, hashed)
         writable = await queries.writable_nodes(stage)
     healed = now_ns()
-    await toolkit.whole(stage, REJOIN_S_MAX * 2)
+    await toolkit.wait_healthy(stage, REJOIN_S_MAX * 2)
     rejoin_s = round(seconds_between(healed, now_ns()), 3)
     role = (await stage.cluster.view()).node(old).role
     _, seen = await queries.on_every_node(stage, hashed, before, 10.0)

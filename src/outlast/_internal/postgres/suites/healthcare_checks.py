@@ -95,7 +95,7 @@ async def automatic_failover(stage: Stage) -> Sequence[Finding]:
         (after,) = await ask(stage, new, _PATIENTS)
         (kept,) = await ask(stage, new, _AUDIT)
     healed = now_ns()
-    await toolkit.whole(stage)
+    await toolkit.wait_healthy(stage)
     rejoin_s = round(seconds_between(healed, now_ns()), 3)
     back = (await stage.cluster.view()).node(old)
     strange = _errors_since(stage, marks)
@@ -157,7 +157,7 @@ async def controlled_failover(stage: Stage) -> Sequence[Finding]:
     new = await cluster.switchover(None)
     command_s = round(seconds_between(began, now_ns()), 3)
     _, again_s = await queries.new_primary(stage, old, began, cluster.model.outage_s + FAILOVER_S_MAX)
-    await toolkit.whole(stage)
+    await toolkit.wait_healthy(stage)
     there = "SELECT actor, action, context::text FROM audit_log WHERE action = 'controlled_failover_test'"
     wanted = (ACTOR, ACTION, '{"test": true}')
     _, seen = await queries.on_every_node(stage, there, wanted, 10.0)
@@ -250,7 +250,7 @@ async def partition(stage: Stage) -> Sequence[Finding]:
             both = True
         except ClusterError as error:
             stage.say(f"{old} rejected the write, as expected: {error.message}")
-    recovery_s = await toolkit.whole(stage)
+    recovery_s = await toolkit.wait_healthy(stage)
     return [
         within_limit(
             "detected_s",

@@ -43,7 +43,7 @@ async def _end_to_end(stage: Stage) -> Sequence[Finding]:
         )
         (after,) = await ask(stage, new, _HASHED)
         await queries.write(stage, new, (f"INSERT INTO {TABLE} VALUES (%s, 'after')", (ROWS + 1,)))
-    recovery_s = await toolkit.whole(stage)
+    recovery_s = await toolkit.wait_healthy(stage)
     (last,) = await ask(stage, new, _HASHED)
     _, seen = await queries.on_every_node(stage, _HASHED, last, 10.0)
     return [
@@ -84,7 +84,7 @@ async def _parallel(stage: Stage) -> Sequence[Finding]:
 
     async with injected(stage, "process_kill", (gone,), process="server"):
         acked = sum(await asyncio.gather(*(writer(number) for number in range(WRITERS))))
-    await toolkit.whole(stage)
+    await toolkit.wait_healthy(stage)
     (kept,) = await ask(stage, leads, f"SELECT count(*) FROM {TABLE}")
     tried = WRITERS * WRITES_EACH
     summary = (
@@ -114,7 +114,7 @@ async def _several_failovers(stage: Stage) -> Sequence[Finding]:
             )
         took.append(seconds)
         leaders.append(new)
-        await toolkit.whole(stage)
+        await toolkit.wait_healthy(stage)
     (kept,) = await ask(stage, leaders[-1], f"SELECT count(*), count(DISTINCT id) FROM {TABLE}")
     writable = await queries.writable_nodes(stage)
     summary = f"longest of {FAILOVERS} failovers ({' → '.join(leaders)})"
@@ -156,7 +156,7 @@ async def _reads_scale(stage: Stage) -> Sequence[Finding]:
     async with injected(stage, "process_kill", (gone,), process="server"):
         still = [node for node in nodes if node != gone]
         await asyncio.gather(*(reader(node) for node in still for _ in range(READERS)))
-    await toolkit.whole(stage)
+    await toolkit.wait_healthy(stage)
     serving = [node for node, count in reads.items() if count]
     counts = ", ".join(f"{node} {count}" for node, count in reads.items())
     return [

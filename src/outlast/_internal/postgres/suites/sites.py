@@ -101,7 +101,7 @@ async def _preferred_zone(stage: Stage) -> Sequence[Finding]:
     before = await _reads_go_to(stage, "in_zone", _C)
     async with toolkit.injected(stage, "host_power_off", (_C,)):
         meanwhile = await _reads_go_to(stage, "zone_lost", _B)
-    await toolkit.whole(stage)
+    await toolkit.wait_healthy(stage)
     return [before, meanwhile, await _reads_go_to(stage, "zone_back", _C)]
 
 

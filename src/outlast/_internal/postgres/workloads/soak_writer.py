@@ -128,14 +128,17 @@ class SoakWriterWorkload(SqlWorkload):
                 if turn < options.clients:
                     value = row_name(number).encode()
                     yield Invocation(
-                        number, [], None, Txn(INSERT, (TxnStep(_INSERT, (value,), needed=True),), None, _told)
+                        number,
+                        [],
+                        None,
+                        Txn(INSERT, (TxnStep(_INSERT, (value,), needed=True),), None, _first_answer),
                     )
                 else:  # A placeholder for an unsent operation, whose number must not match any row's.
                     yield Invocation(process << PROCESS_SHIFT | number, [], None, Txn(INSERT, ()))
             batch += options.clients
             if (batch - turn - 1) // options.clients % BATCHES_PER_UPDATE == 0:
-                yield Invocation(NONE, [], None, Txn(UPDATE, (TxnStep(_UPDATE, ()),), None, _told))
+                yield Invocation(NONE, [], None, Txn(UPDATE, (TxnStep(_UPDATE, ()),), None, _first_answer))
 
 
-def _told(answers: Answers) -> str | None:
+def _first_answer(answers: Answers) -> str | None:
     return None if answers[0] is None else answers[0].decode()

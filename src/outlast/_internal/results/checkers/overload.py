@@ -97,7 +97,7 @@ def outage_grace_s(
     return OUTAGE_DELAY_S_MAX + Overload(lateness, since_ns, until_ns).stalled_s()
 
 
-def excused(
+def invalidate_if_overloaded(
     finding: Finding,
     lateness: Lateness | None,
     faults: tuple[FaultRecord, ...],

@@ -166,7 +166,7 @@ NO_TABLE = "no such table"
 
 
 @dataclass(frozen=True, slots=True)
-class Said:
+class LogExcerpt:
     """A line from a program's log. It represents ``times`` lines that differ only in their numbers.
 
     Attributes:
@@ -280,7 +280,7 @@ class History:
     complete: bool = True
     restored: RestoredRead | None = None
     lateness: Lateness | None = None
-    said: tuple[Said, ...] = ()
+    said: tuple[LogExcerpt, ...] = ()
     changes: tuple[StreamEvent, ...] = ()
     resources: tuple[ResourceSample, ...] = ()
     operator_actions: tuple[OperatorAction, ...] = ()

@@ -35,10 +35,10 @@ from outlast._internal.results.history.history import (
     FaultRecord,
     FinalRead,
     History,
+    LogExcerpt,
     NodeObservation,
     ResourceSample,
     RestoredRead,
-    Said,
 )
 from outlast._internal.results.history.lateness import Lateness
 from outlast._internal.results.history.op import I64, Ops
@@ -146,7 +146,7 @@ def load_run(folder: Path) -> tuple[History, RunDocument]:
             complete=run["complete"],
             restored=_restored(run.get("restored"), folder / _RESTORED_FILE),
             lateness=value_of(Lateness, run["lateness"]) if run.get("lateness") else None,
-            said=tuple(value_of(Said, entry) for entry in run.get("said", ())),
+            said=tuple(value_of(LogExcerpt, entry) for entry in run.get("said", ())),
             changes=read_changes(folder),
             connections=read_attempts(folder),
             programs=tuple(value_of(ProgramRecord, entry) for entry in run.get("programs", ())),

@@ -15,7 +15,7 @@ from outlast._internal.monitoring.exporter.state import MemberSample, StoreSampl
 _NOBODY: Final = MemberSample(is_up=False)
 
 
-async def look(members: Sequence[ExporterTarget]) -> StoreSample:
+async def probe_members(members: Sequence[ExporterTarget]) -> StoreSample:
     """Return the status of every member, and whether a quorum read succeeds. The requests run concurrently."""
     answers, read = await asyncio.gather(
         asyncio.gather(*(_status(member) for member in members)),
@@ -90,4 +90,4 @@ async def _status(member: ExporterTarget) -> MemberSample:
     )
 
 
-PROBES: Final = SystemProbes(store=look)
+PROBES: Final = SystemProbes(store=probe_members)

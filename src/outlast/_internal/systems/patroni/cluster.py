@@ -108,7 +108,7 @@ class PatroniCluster(PatroniServers):
         A standby is ruled out if it is down or does not respond, if Patroni is paused, or by its tags.
         Source: Patroni's ``Ha.is_failover_possible`` and ``Tags.nofailover``.
         """
-        looks = await asyncio.gather(*(self._look(node) for node in self.spec.nodes))
+        looks = await asyncio.gather(*(self._probe_member(node) for node in self.spec.nodes))
         reasons = {}
         for node, look in zip(self.spec.nodes, looks, strict=True):
             if look.server is not None and not look.server.in_recovery:

@@ -52,4 +52,4 @@ def _parsed(text: str | None) -> dict[str, object]:
     return value if isinstance(value, dict) else {}
 
 
-PROBES: Final = SystemProbes(PatroniProbe, etcd.look)
+PROBES: Final = SystemProbes(PatroniProbe, etcd.probe_members)

@@ -44,7 +44,7 @@ STOP_TIMEOUT_S: Final = 60.0
 
 
 @dataclass(frozen=True, slots=True)
-class Look:
+class PatroniProbeResult:
     """The result of probing one node.
 
     Attributes:
@@ -82,7 +82,7 @@ class PatroniServers(OperableServers):
     async def view(self) -> ClusterView:
         """Probe all nodes and etcd members concurrently, and return the cluster's current state."""
         looks, members, leader, synchronous = await asyncio.gather(
-            asyncio.gather(*(self._look(node) for node in self.spec.nodes)),
+            asyncio.gather(*(self._probe_member(node) for node in self.spec.nodes)),
             asyncio.gather(*(etcd.is_healthy(self.lab, member) for member in self.spec.dcs)),
             self._leader_or_none(),
             self.sync_record(),
@@ -247,15 +247,15 @@ class PatroniServers(OperableServers):
 
     # Helpers
 
-    async def _look(self, node: NodeSpec) -> Look:
+    async def _probe_member(self, node: NodeSpec) -> PatroniProbeResult:
         host = self.lab.hosts.get(node.name)
         # A node may lack a host or a port if adding or removing it was interrupted.
         if host is None or not host.is_on or node.name not in self.lab.published:
-            return Look(None, (), None)
+            return PatroniProbeResult(None, (), None)
         (shown, standbys), manager = await asyncio.gather(
             self.look_inside(node.name), self.manager(node.name)
         )
-        return Look(shown, standbys, manager)
+        return PatroniProbeResult(shown, standbys, manager)
 
     async def sync_record(self) -> str:
         """Return the comma-separated synchronous standbys recorded in etcd, or "" if none can be read."""
@@ -271,14 +271,16 @@ class PatroniServers(OperableServers):
         except ConnectionError:
             return None
 
-    def _believed_primary(self, looks: Mapping[str, Look], leader: str | None) -> str | None:
+    def _believed_primary(self, looks: Mapping[str, PatroniProbeResult], leader: str | None) -> str | None:
         servers = {name: look.server for name, look in looks.items()}
         if leader is not None and (server := servers.get(leader)) is not None and not server.in_recovery:
             return leader
         return self.newest_primary(servers)
 
     @staticmethod
-    def told_of_standbys(looks: Mapping[str, Look], primary: str) -> dict[str, views.StandbyView]:
+    def told_of_standbys(
+        looks: Mapping[str, PatroniProbeResult], primary: str
+    ) -> dict[str, views.StandbyView]:
         """Return each standby's replication state, as its upstream server reports it.
 
         The lag of a cascading standby is measured from the primary, and such a standby is always
@@ -295,7 +297,9 @@ class PatroniServers(OperableServers):
                 told[standby.name] = replace(standby, lag_bytes=behind, sync="async")
         return told | {standby.name: standby for standby in looks[primary].standbys}
 
-    def _node_view(self, node: NodeSpec, look: Look, said: views.StandbyView | None) -> NodeView:
+    def _node_view(
+        self, node: NodeSpec, look: PatroniProbeResult, said: views.StandbyView | None
+    ) -> NodeView:
         state = look.manager.field("state") if look.manager is not None else None
         view = self.node_view(node, look.server, said, str(state or "unreachable"), look.manager is not None)
         from_archive = node.tags.get("nostream") and look.server is not None and look.server.in_recovery

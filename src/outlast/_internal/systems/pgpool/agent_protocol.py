@@ -38,7 +38,9 @@ def read_config(folder: Path) -> dict[str, Any]:
     return config
 
 
-def tell(folder: Path, address: str, order: Mapping[str, object], timeout_s: float) -> Mapping[str, Any]:
+def call_agent(
+    folder: Path, address: str, order: Mapping[str, object], timeout_s: float
+) -> Mapping[str, Any]:
     """Send a request to the agent at ``address``, and return its response.
 
     Args:
@@ -65,14 +67,14 @@ def tell(folder: Path, address: str, order: Mapping[str, object], timeout_s: flo
     return answer
 
 
-def tell_all(
+def call_agents(
     folder: Path, addresses: Sequence[str], order: Mapping[str, object], timeout_s: float
 ) -> dict[str, Mapping[str, Any]]:
     """Send a request to several agents concurrently, and return the successful responses by address."""
 
     def attempt(address: str) -> Mapping[str, Any] | None:
         try:
-            return tell(folder, address, order, timeout_s)
+            return call_agent(folder, address, order, timeout_s)
         except (CommandError, OSError):
             return None
 

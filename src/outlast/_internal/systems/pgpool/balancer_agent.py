@@ -33,7 +33,7 @@ def exchange(folder: Path, peers: Sequence[str]) -> list[str]:
     """
     leadership = Leadership(folder)
     order = {"do": "record", "record": asdict(leadership.read())}
-    answers = agent_protocol.tell_all(folder, peers, order, ANSWER_TIMEOUT_S)
+    answers = agent_protocol.call_agents(folder, peers, order, ANSWER_TIMEOUT_S)
     for answer in answers.values():
         leadership.adopt(Record.of(answer))
     return list(answers)

@@ -26,7 +26,7 @@ from outlast._internal.systems.pgpool.section import PGPOOL
 
 
 @dataclass(frozen=True, slots=True)
-class BalancerLook:
+class ProbedBalancer:
     """The result of probing one balancer.
 
     Attributes:
@@ -70,17 +70,17 @@ class Balancers:
         """Return the process of the balancer on a host."""
         return BalancerProcess(host, program_of(self._spec, PROCESS))
 
-    async def look(self) -> list[BalancerLook]:
+    async def look(self) -> list[ProbedBalancer]:
         """Probe all balancers concurrently. The watchdog leader comes first, and unreachable balancers come last."""
 
-        async def at(host: Host) -> BalancerLook:
+        async def at(host: Host) -> ProbedBalancer:
             backends, state = await asyncio.gather(_backends(host), self._state(host))
-            return BalancerLook(host.name, backends, "unreachable" if backends is None else state)
+            return ProbedBalancer(host.name, backends, "unreachable" if backends is None else state)
 
         looks = await asyncio.gather(*map(at, self.hosts))
         return sorted(looks, key=lambda look: (look.state != WATCHDOG_LEADER, look.backends is None))
 
-    def watchdog_missing(self, looks: Sequence[BalancerLook]) -> str:
+    def watchdog_missing(self, looks: Sequence[ProbedBalancer]) -> str:
         """Return why the watchdog is not healthy, or "" if it is healthy or the cluster has none."""
         if not settings.uses_watchdog(self._spec):
             return ""

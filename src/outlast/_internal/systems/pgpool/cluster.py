@@ -77,13 +77,13 @@ class PgpoolCluster(BalancedServers):
             await self._attach(node)
             return
         kept = {**PGPOOL.of(self.spec), f"backend_flag{self.number(node)}": "DISALLOW_TO_FAILOVER"}
-        await self._tell(PGPOOL.replace(self.spec, kept))
+        await self._reload_balancers(PGPOOL.replace(self.spec, kept))
         try:
             await super().restart(node)
         finally:
-            await self._tell(self.spec)
+            await self._reload_balancers(self.spec)
 
-    async def _tell(self, spec: ClusterSpec) -> None:
+    async def _reload_balancers(self, spec: ClusterSpec) -> None:
         """Write the Pgpool-II configuration for ``spec``, and reload the Pgpool-II instances that are running."""
         await self.balancers.configure(spec, self.credentials)
         await self.balancers.reload()

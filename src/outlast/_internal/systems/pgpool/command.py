@@ -135,7 +135,10 @@ class Commands:
         old = self._nodes[failed]
         ranks, target = dict(old.successors), ""
         try:
-            if self._tell(old, {"do": "fence"}, FENCE_TIMEOUT_S)["was_running"] and new_main in self._nodes:
+            if (
+                self._call_agent(old, {"do": "fence"}, FENCE_TIMEOUT_S)["was_running"]
+                and new_main in self._nodes
+            ):
                 # If the primary was still running, the failover was requested with pcp_promote_node, and the
                 # requested node is probably new_main.
                 target = self._nodes[new_main].name
@@ -166,7 +169,9 @@ class Commands:
         self._write(Record(name, record.term + 1, tuple(waits_for)))
         say(f"{name} is the new primary (term {record.term + 1})")
         names = synchronous_standby_names(self._sync, waits_for, self._sync_standbys)
-        self._tell(new, {"do": "promote", "old": old.address, "standby_names": names}, PROMOTE_TIMEOUT_S)
+        self._call_agent(
+            new, {"do": "promote", "old": old.address, "standby_names": names}, PROMOTE_TIMEOUT_S
+        )
         say(f"{name} is promoted")
         # Repoint the standbys now, because commits wait for them and Pgpool-II runs its follow commands
         # later, one at a time.
@@ -188,7 +193,7 @@ class Commands:
         """
         lease.withhold(self._folder, term)
         order = {"do": "withhold", "term": term}
-        agreed = 1 + len(agent_protocol.tell_all(self._folder, self._peers, order, STATE_TIMEOUT_S))
+        agreed = 1 + len(agent_protocol.call_agents(self._folder, self._peers, order, STATE_TIMEOUT_S))
         if 2 * agreed <= self._balancers:
             raise CommandError(
                 f"failover aborted: only {agreed} of {self._balancers} Pgpool-II instances stopped renewing the "
@@ -199,14 +204,16 @@ class Commands:
 
     def _catch_up(self, node: CommandNode, source: CommandNode, lsn: int) -> None:
         try:
-            self._tell(node, {"do": "catch-up", "source": source.address, "lsn": lsn}, REPOINT_TIMEOUT_S)
+            self._call_agent(
+                node, {"do": "catch-up", "source": source.address, "lsn": lsn}, REPOINT_TIMEOUT_S
+            )
             say(f"{node.name} has caught up with {source.name}")
         except (CommandError, OSError) as error:
             say(f"{node.name} did not catch up with {source.name}: {error}")
 
     def _repoint(self, node: CommandNode, new: CommandNode) -> None:
         try:
-            self._tell(node, {"do": "repoint", "primary": new.address}, REPOINT_TIMEOUT_S)
+            self._call_agent(node, {"do": "repoint", "primary": new.address}, REPOINT_TIMEOUT_S)
             say(f"{node.name} was reconfigured to follow {new.name}")
         except (CommandError, OSError) as error:
             say(f"cannot reconfigure {node.name} to follow {new.name}: {error}")
@@ -220,7 +227,7 @@ class Commands:
             order = {"do": "promote", "old": self._nodes[failed].address}
             with operator_log.recording(self._folder, "failover_script", self._nodes[failed].name) as steps:
                 steps.append(f"ran the Pgpool-II failover command to promote {self._nodes[new_main].name}")
-                self._tell(self._nodes[new_main], order, PROMOTE_TIMEOUT_S)
+                self._call_agent(self._nodes[new_main], order, PROMOTE_TIMEOUT_S)
             say(f"{self._nodes[new_main].name} is promoted; {self._nodes[failed].name} was not fenced")
 
     def follow(self, number: int, new_primary: int) -> None:
@@ -234,7 +241,7 @@ class Commands:
         with operator_log.recording(self._folder, "follow_script", node.name) as steps:
             steps.append(f"ran the Pgpool-II follow_primary_command to make this node follow {primary.name}")
             try:
-                self._tell(node, {"do": "follow", "primary": primary.address}, FOLLOW_TIMEOUT_S)
+                self._call_agent(node, {"do": "follow", "primary": primary.address}, FOLLOW_TIMEOUT_S)
             except OSError as error:
                 say(f"{node.name} is unreachable ({error}) and remains detached")
                 steps.clear()
@@ -263,12 +270,16 @@ class Commands:
 
     def recover(self, address: str, primary: str) -> None:
         """Reseed the node at ``address`` from the primary, and wait until it streams. Raises CommandError."""
-        agent_protocol.tell(self._folder, address, {"do": "reseed", "primary": primary}, FOLLOW_TIMEOUT_S)
+        agent_protocol.call_agent(
+            self._folder, address, {"do": "reseed", "primary": primary}, FOLLOW_TIMEOUT_S
+        )
         say(f"{address} was reseeded from {primary} and is streaming")
 
     def move_address(self, what: str, address: str) -> None:
         """Ask Outlast's agent on this host to add, remove or announce the virtual IP. Raises CommandError."""
-        agent_protocol.tell(self._folder, self._address, {"do": what, "address": address}, STATE_TIMEOUT_S)
+        agent_protocol.call_agent(
+            self._folder, self._address, {"do": what, "address": address}, STATE_TIMEOUT_S
+        )
 
     def _wait_for(self, node: CommandNode, primary: CommandNode) -> None:
         """Make commits wait for a standby that has rejoined, if that standby is eligible to be synchronous."""
@@ -283,7 +294,7 @@ class Commands:
             both = (*record.waits_for, node.name)
             # Record the standby first, because the stored list must include every synchronous standby.
             self._write(replace(record, waits_for=both))
-            self._tell(
+            self._call_agent(
                 primary,
                 {
                     "do": "waits",
@@ -298,7 +309,7 @@ class Commands:
 
         def ask(node: CommandNode) -> Mapping[str, Any]:
             try:
-                return self._tell(node, {"do": "state"}, STATE_TIMEOUT_S)
+                return self._call_agent(node, {"do": "state"}, STATE_TIMEOUT_S)
             except (CommandError, OSError) as error:
                 say(f"{node.name} is unreachable: {error}")
                 return {"running": False}
@@ -314,9 +325,11 @@ class Commands:
     def _named(self, name: str) -> CommandNode:
         return next(node for node in self._nodes.values() if node.name == name)
 
-    def _tell(self, node: CommandNode, order: Mapping[str, object], timeout_s: float) -> Mapping[str, Any]:
+    def _call_agent(
+        self, node: CommandNode, order: Mapping[str, object], timeout_s: float
+    ) -> Mapping[str, Any]:
         """Send a request to Outlast's agent on a node, and return the response. Raises CommandError or OSError."""
-        return agent_protocol.tell(self._folder, node.address, order, timeout_s)
+        return agent_protocol.call_agent(self._folder, node.address, order, timeout_s)
 
     @contextlib.contextmanager
     def _record(self) -> Iterator[Record]:

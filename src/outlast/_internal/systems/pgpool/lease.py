@@ -68,7 +68,7 @@ async def is_renewed(folder: Path) -> bool:
     order = {"do": "renew", "node": folder.name}
     asked = [
         asyncio.create_task(
-            asyncio.to_thread(agent_protocol.tell_all, folder, [peer], order, ANSWER_TIMEOUT_S)
+            asyncio.to_thread(agent_protocol.call_agents, folder, [peer], order, ANSWER_TIMEOUT_S)
         )
         for peer in config["peers"]
     ]

@@ -12,7 +12,7 @@ from outlast._internal.monitoring.exporter.probes import LOOK_TIMEOUT_S, SystemP
 from outlast._internal.monitoring.exporter.state import MemberSample, StoreSample
 
 
-async def look_at_raftlog(members: Sequence[ExporterTarget]) -> StoreSample:
+async def probe_raftlog(members: Sequence[ExporterTarget]) -> StoreSample:
     """Return the status of every member, and whether any of them can serve a linearizable read."""
     answers, reads = await asyncio.gather(
         asyncio.gather(*(_status(member) for member in members)),
@@ -51,4 +51,4 @@ async def _can_read(member: ExporterTarget) -> bool:
     return answer.status in (200, 404)
 
 
-PROBES: Final = SystemProbes(store=look_at_raftlog)
+PROBES: Final = SystemProbes(store=probe_raftlog)

@@ -259,7 +259,7 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
 
 def files(spec: ClusterSpec, member: Member) -> dict[str, bytes]:
     """Return a member's configuration files, by path relative to its host's directory."""
-    contents = {CONF: render_repmgr_conf(spec, member), SERVER_CONF: _server_conf(spec, member)}
+    contents = {CONF: render_repmgr_conf(spec, member), SERVER_CONF: render_server_conf(spec, member)}
     return {
         path: "".join(f"{name} = {pg.quote(value)}\n" for name, value in values.items()).encode()
         for path, values in contents.items()

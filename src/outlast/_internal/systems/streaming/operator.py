@@ -46,12 +46,12 @@ class Operator:
         while True:
             await asyncio.sleep(self._pace.look_s)
             try:
-                await self._look()
+                await self._probe_and_repair()
             except (OutlastError, OSError, TimeoutError) as error:
                 self._say(f"simulated operator: {error}")
                 self._cluster.say(f"operation failed: {error}")
 
-    async def _look(self) -> None:
+    async def _probe_and_repair(self) -> None:
         cluster = self._cluster
         # Wait for any switchover to end. During a switchover, the primary stops accepting writes and loses its
         # standbys. The operator must not mistake those symptoms for a failure.

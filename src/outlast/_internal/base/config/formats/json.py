@@ -31,7 +31,7 @@ def _refuse(constant: str) -> object:
     raise ValueError(f"{constant} is not a JSON number")
 
 
-def _whole(digits: str) -> int:
+def _integer(digits: str) -> int:
     if len(digits) > INT_DIGITS_MAX:
         raise ReadError(TOO_LARGE)
     return int(digits)
@@ -42,7 +42,7 @@ class _Reader:
         self._text = text
         self._at = 0
         self._newlines = [match.start() for match in re.finditer("\n", text)]
-        self._decoder = json.JSONDecoder(parse_constant=_refuse, parse_int=_whole)
+        self._decoder = json.JSONDecoder(parse_constant=_refuse, parse_int=_integer)
         self._lines: Lines = {}
 
     def document(self) -> tuple[object, Lines]:

@@ -174,7 +174,7 @@ async def shrink(run: str, options: ShrinkOptions) -> int:
         fields = asdict(shrunk)
         print_json({"from": fields.pop("source"), **fields})
     else:
-        _tell(shrunk)
+        _print_result(shrunk)
     return EXIT_CODES["unknown" if file is None else "pass"]
 
 
@@ -235,7 +235,7 @@ def _write(case: Reproducer, tally: Tally, origin: str, out: str | None) -> str:
     return file
 
 
-def _tell(shrunk: Shrunk) -> None:
+def _print_result(shrunk: Shrunk) -> None:
     rate = f"{shrunk.fails} of {plural(shrunk.of, 'run')}"
     if shrunk.drill_file is None:
         say(f"Cannot shrink this run: its faults reproduced the failure in only {rate}.")

@@ -38,7 +38,7 @@ from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, pri
 from outlast._internal.frontends.cli.report_files import check_overwrites
 from outlast._internal.lab.clusters import lifecycle, lookup
 from outlast._internal.lab.interfaces.base import Cluster, HasCandidates, HasPrimary, HasServers, Switchable
-from outlast._internal.postgres.soak.log_files import Diary
+from outlast._internal.postgres.soak.log_files import SoakLogs
 from outlast._internal.postgres.soak.plan import NAME, SoakTimes, check_settings, promotable, rotation
 from outlast._internal.postgres.soak.runner import Director
 from outlast._internal.results.checkers.base import Verdict
@@ -137,7 +137,7 @@ async def soak(options: SoakOptions) -> int:
         raise click.UsageError("--system and --config are synonyms; use only one of them")
     times = SoakTimes.asked(options.duration, options.failover_interval, options.validation_interval)
     spec = await _cluster(options, times)
-    with _Progress() as progress, Diary(options.log_dir, len(spec.nodes), progress.above) as diary:
+    with _Progress() as progress, SoakLogs(options.log_dir, len(spec.nodes), progress.above) as diary:
         request = options.request(options.replay(), diary.line, options.overrides())
         try:
             async with request.cluster(spec, NAME) as cluster:
@@ -218,7 +218,7 @@ def _document(report: RunReport) -> dict[str, JSON]:
     }
 
 
-def _never_began(diary: Diary, reason: str, as_json: bool) -> int:
+def _never_began(diary: SoakLogs, reason: str, as_json: bool) -> int:
     """Record the verdict ``fail`` for a soak that ended without a history, and return the exit code."""
     diary.line(reason, "WARNING")
     diary.line("Verdict: FAIL", "WARNING")

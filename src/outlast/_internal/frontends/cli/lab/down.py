@@ -30,10 +30,10 @@ async def down(lab: str | None, everything: bool, as_json: bool) -> int:
     if everything and lab is not None:
         everything = takes_precedence("everything", "lab", "--all cannot be combined with --lab")
     if everything:
-        names = tuple(name for name in lookup.labs() if _is_ours(name))
+        names = tuple(name for name in lookup.labs() if _was_started_by_outlast(name))
     else:
         names = (lookup.the_lab(lab),)
-        if not _is_ours(names[0]):
+        if not _was_started_by_outlast(names[0]):
             raise ConfigError(
                 f"lab {names[0]} is an attached cluster, which Outlast does not remove",
                 hint=f"to detach it, run: outlast detach --lab {names[0]}",
@@ -57,7 +57,7 @@ async def down(lab: str | None, everything: bool, as_json: bool) -> int:
     return 1 if residue else 0
 
 
-def _is_ours(name: str) -> bool:
+def _was_started_by_outlast(name: str) -> bool:
     records = (lookup.lab_folder(name) / record for record in (STARTED_PROJECT, SCRATCH_PROJECT))
     return not lookup.is_attached(name) or any(record.exists() for record in records)
 

@@ -9,7 +9,7 @@ from outlast._internal.frontends.cli.console import OUT, table
 from outlast._internal.frontends.cli.lab.node_lines import shown_role
 from outlast._internal.frontends.cli.output import print_json, say
 from outlast._internal.postgres.servers.failover_cost import ExpectedLoss
-from outlast._internal.postgres.servers.foreign_cluster import ForeignCluster, look
+from outlast._internal.postgres.servers.foreign_cluster import ForeignCluster, inspect_cluster
 from outlast._internal.results.report.literal import literal_text
 
 if TYPE_CHECKING:
@@ -18,11 +18,11 @@ if TYPE_CHECKING:
 
 async def status_of(dsn: str, *, as_json: bool) -> int:
     """Print the status of the cluster at a DSN. Return 0 if it is healthy and has one primary, and 1 otherwise."""
-    cluster = await look(dsn)
+    cluster = await inspect_cluster(dsn)
     if as_json:
         print_json(document(cluster))
     else:
-        _tell(cluster)
+        _print_status(cluster)
     return 0 if cluster.ready else 1
 
 
@@ -65,7 +65,7 @@ def _loss(loss: ExpectedLoss) -> dict[str, JSON]:
     }
 
 
-def _tell(cluster: ForeignCluster) -> None:
+def _print_status(cluster: ForeignCluster) -> None:
     say(f"{', '.join(cluster.asked)}: {'healthy' if cluster.ready else f'not healthy: {cluster.missing}'}")
     nodes = table("node", "role", "state", "timeline", "lag", "sync", "address")
     for node in cluster.nodes:

@@ -77,7 +77,7 @@ async def psql(
         if superuser:
             told["PGUSER"] = "postgres"
     else:
-        told = await _way_into_lab(opened, node, superuser=superuser)
+        told = await _lab_environment(opened, node, superuser=superuser)
     own = {} if database is None else {"PGDATABASE": database}
     program = (
         newest_psql(tls=True) if is_attached else local_psql(opened, tls=certificates.has_tls(opened.folder))
@@ -85,7 +85,7 @@ async def psql(
     return await _run(told | own, node, [str(program), *arguments], as_json=as_json)
 
 
-async def _way_into_lab(opened: OwnLab, node: str | None, *, superuser: bool) -> dict[str, str]:
+async def _lab_environment(opened: OwnLab, node: str | None, *, superuser: bool) -> dict[str, str]:
     """Return the libpq environment that connects to a lab that Outlast created."""
     spec = lookup.read_document(opened)
     nodes = [member["name"] for member in spec["nodes"]]

@@ -61,7 +61,7 @@ def ask(what: str, overrides: Sequence[str], name: str | None, extras: Sequence[
         raise ConfigError(
             f"{what} describes several clusters", key="-i", hint="remove -i to start all of them"
         )
-    asked = _Asked(what, list(overrides))
+    asked = _AnswersSoFar(what, list(overrides))
     asked.system()
     asked.members()
     for key, question in (
@@ -85,7 +85,7 @@ def ask(what: str, overrides: Sequence[str], name: str | None, extras: Sequence[
     return Answers(spec, lab, click.confirm("Start the cluster now?", default=True, err=True))
 
 
-class _Asked:
+class _AnswersSoFar:
     """The cluster so far: a preset or file, and the overrides from answers and options.
 
     Later answers override earlier ones, and options override all answers.
@@ -171,7 +171,7 @@ class _Asked:
         """Ask for one setting, unless a command-line option already sets it."""
         if key in self._keys:
             return
-        value = now if now is not None else _said(to_document(self.spec())[key])
+        value = now if now is not None else _answer_text(to_document(self.spec())[key])
         answer = _valid(question, value, lambda text: self._check(f"{key}={text}"), accept=value)
         if answer != value:
             self._answers.append(f"{key}={answer}")
@@ -273,7 +273,7 @@ def _number(text: str) -> str:
     return text
 
 
-def _said(value: object) -> str:
+def _answer_text(value: object) -> str:
     if value is None:
         return "null"
     return {True: "on", False: "off"}[value] if isinstance(value, bool) else str(value)

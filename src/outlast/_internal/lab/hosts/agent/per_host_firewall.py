@@ -88,7 +88,7 @@ class SpreadRules(RuleTable):
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._hosts: dict[str, RemoteHost] = {}
-        self._told: dict[str, list[object]] = {}
+        self._sent: dict[str, list[object]] = {}
 
     def serve(self) -> NoReturn:
         """Serve until killed."""
@@ -107,8 +107,8 @@ class SpreadRules(RuleTable):
     def _attach(self, name: str, address: str) -> messages.Message:
         """Register a host that has been powered on, and apply the active rules to it."""
         self._hosts[address] = RemoteHost(name, address, self._folder / "hosts" / name / INIT_SOCKET)
-        self._told.pop(address, None)
-        self._tell_kernel()
+        self._sent.pop(address, None)
+        self._update_kernel()
         return {}
 
     def _link(self, address: str, up: bool) -> messages.Message:
@@ -121,7 +121,7 @@ class SpreadRules(RuleTable):
             return {"found": False}
         return {"found": True}
 
-    def _tell_kernel(self) -> None:
+    def _update_kernel(self) -> None:
         rules = self._support.assign(self._rules.values())
         for address, host in self._hosts.items():
             mine: list[object] = [
@@ -129,19 +129,19 @@ class SpreadRules(RuleTable):
                 for rule in rules
                 if address in rule.sources or address in rule.destinations
             ]
-            if self._told.get(address, []) == mine:
+            if self._sent.get(address, []) == mine:
                 continue
             try:
                 host.ask({"op": "own_rules", "rules": mine})
-                self._told[address] = mine
+                self._sent[address] = mine
             except OSError as error:
                 if error.errno != errno.ESRCH:
                     raise
-                self._told.pop(address, None)  # the host is off, so its rules are gone
+                self._sent.pop(address, None)  # the host is off, so its rules are gone
 
     def _died(self) -> set[int]:
         died: set[int] = set()
-        for host in self._probed(self._told):
+        for host in self._probed(self._sent):
             ids = host.ask({"op": "own_died"})[0]["ids"]
             died |= set(ids) if isinstance(ids, list) else set()
         return died

@@ -251,7 +251,7 @@ def _carry_out(
                 int(number("patience_ms") * 1e6),
                 int(number("size_bytes")),
             )
-            ways = {place: probe.Way(*pair) for place, pair in pairs.items()}
+            ways = {place: probe.ProbedDirection(*pair) for place, pair in pairs.items()}
             if ways:
                 probe.measure(list(ways.values()), plan)
             return {place: way.found(plan.count) for place, way in ways.items()}

@@ -127,7 +127,7 @@ class Queues:
             if job in self._serving:
                 continue
             try:
-                with self._told(job.host) as netlink:
+                with self._filter_socket(job.host) as netlink:
                     queue = Queue(job.queue, whole=job.damages, host=job.host.process)
                     opened[job] = queue, netlink
             except OSError as error:
@@ -151,7 +151,7 @@ class Queues:
             return
         for host in dict.fromkeys(job.host for job in over):
             mine = [job.queue for job in over if job.host == host]
-            if self._tell(host, [silence_queue_table(queue) for queue in mine]):
+            if self._send_batch(host, [silence_queue_table(queue) for queue in mine]):
                 self._silenced.setdefault(host, []).extend(mine)
         processes = {id(process): process for process in over.values()}.values()
         for process in processes:
@@ -162,20 +162,20 @@ class Queues:
                 process.close()
         busy = {job.host for job in self._serving}
         for host in [host for host in self._silenced if host not in busy]:
-            self._tell(host, [remove_queue_table(queue) for queue in self._silenced.pop(host)])
+            self._send_batch(host, [remove_queue_table(queue) for queue in self._silenced.pop(host)])
         self._close_used()
 
     def dead(self) -> list[QueueJob]:
         """Return the active jobs whose worker has exited although their host is still on."""
         return [job for job, by in self._serving.items() if not is_alive(by.handle) and job.host.is_on]
 
-    def _tell(self, host: WiredHost, batch: list[NetlinkMessage]) -> bool:
+    def _send_batch(self, host: WiredHost, batch: list[NetlinkMessage]) -> bool:
         """Send a batch of messages to a host's packet filter.
 
         Returns False if the host is off, in which case its tables no longer exist.
         """
         try:
-            with self._told(host) as netlink:
+            with self._filter_socket(host) as netlink:
                 netlink.batch(batch)
         except OSError as error:
             if error.errno == errno.ESRCH:
@@ -184,7 +184,7 @@ class Queues:
         return True
 
     @contextmanager
-    def _told(self, host: WiredHost) -> Iterator[Netlink]:
+    def _filter_socket(self, host: WiredHost) -> Iterator[Netlink]:
         """Enter a host's network namespace and yield a netlink socket to its packet filter."""
         with host.network():
             netlink = Netlink()

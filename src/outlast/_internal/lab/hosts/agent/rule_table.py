@@ -31,7 +31,7 @@ class RuleTable(ABC):
         self._support = support
 
     @abstractmethod
-    def _tell_kernel(self) -> None:
+    def _update_kernel(self) -> None:
         """Update the kernel's configuration to match the current rules."""
 
     @abstractmethod
@@ -80,10 +80,10 @@ class RuleTable(ABC):
             raise ValueError("the net_apply request requires inactive rules with IDs returned by net_plan")
         self._rules |= {rule.id: rule for rule in new}
         try:
-            self._tell_kernel()
+            self._update_kernel()
         except BaseException:
             self._rules = before
-            self._tell_kernel()
+            self._update_kernel()
             raise
         return {}
 
@@ -110,7 +110,7 @@ class RuleTable(ABC):
             del self._rules[rule_id]
         if gone:
             try:
-                self._tell_kernel()
+                self._update_kernel()
             except BaseException:
                 self._rules = before
                 raise

@@ -10,7 +10,7 @@ from typing import Final
 from pydantic import TypeAdapter
 
 from outlast._internal.lab.hosts.attached import network_survey
-from outlast._internal.lab.hosts.attached.transport import CarriedAgent
+from outlast._internal.lab.hosts.attached.transport import RemoteAgentClient
 
 _SURVEY_S: Final = 30.0
 
@@ -99,7 +99,7 @@ class NetworkUse:
 _PARSER: Final = TypeAdapter(NetworkUse)
 
 
-async def network_use(agent: CarriedAgent, destinations: list[str]) -> NetworkUse:
+async def network_use(agent: RemoteAgentClient, destinations: list[str]) -> NetworkUse:
     """Survey an agent's machine, including its routes to ``destinations``. Raises HostError."""
     source = inspect.getsource(network_survey)
     return _PARSER.validate_python(

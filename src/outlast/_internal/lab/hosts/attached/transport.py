@@ -101,7 +101,7 @@ class MachineAccess:
         return process
 
 
-class CarriedAgent:
+class RemoteAgentClient:
     """The client for an agent that is running on a remote machine.
 
     Attributes:
@@ -120,7 +120,7 @@ class CarriedAgent:
         self._heart: asyncio.Task[None] | None = None
 
     @classmethod
-    async def start(cls, name: str, access: MachineAccess) -> CarriedAgent:
+    async def start(cls, name: str, access: MachineAccess) -> RemoteAgentClient:
         """Start the agent on a machine. Raises HostError with the output of ssh, sudo or the remote shell."""
         agent = cls(name, await access.carry(name, remote_agent))
         try:

@@ -34,7 +34,9 @@ async def join(lab_folder: Path, name: str, subnet: IPv4Network) -> str:
     there = await _inspect(name)
     if there is None:
         await ask(f"network {name} {subnet}", make)
-    elif not _is_ours(there, lab_folder) or there["IPAM"]["Config"][0]["Subnet"] != str(subnet):
+    elif not _has_same_state_directory(there, lab_folder) or there["IPAM"]["Config"][0]["Subnet"] != str(
+        subnet
+    ):
         raise UnavailableError(
             f"Docker network {name} already exists and does not belong to this lab",
             hint="choose another name with --set network=NAME; docker network ls lists the names in use",
@@ -57,7 +59,7 @@ async def is_left(lab_folder: Path, name: str) -> bool:
             if other != lab_folder and saved_lab(other).get("made_from", {}).get("network") == name:
                 return False
     there = await _inspect(name)
-    return there is not None and _is_ours(there, lab_folder)
+    return there is not None and _has_same_state_directory(there, lab_folder)
 
 
 async def leave(lab_folder: Path, name: str) -> None:
@@ -75,5 +77,5 @@ async def _inspect(name: str) -> Any:
     return there if there["Name"] == name else None  # the daemon also matches id prefixes
 
 
-def _is_ours(network: Any, lab_folder: Path) -> bool:
+def _has_same_state_directory(network: Any, lab_folder: Path) -> bool:
     return Path((network["Labels"] or {}).get(FOLDER_LABEL, "")).parent == lab_folder.parent

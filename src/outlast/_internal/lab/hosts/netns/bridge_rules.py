@@ -40,7 +40,7 @@ class BridgeRules(RuleTable):
         self._hosts: dict[str, WiredHost] = {}
         self._bandwidth = Bandwidth(route)
         self._queues = Queues(by_mac=True)
-        self._told: dict[str, list[NetlinkMessage]] = {}  # the last batch sent for each of the lab's tables
+        self._sent: dict[str, list[NetlinkMessage]] = {}  # the last batch sent for each of the lab's tables
         self._netlink: Netlink | None = None
         self._unbundled: set[WiredHost] = set()
         self._lives = 0
@@ -51,50 +51,50 @@ class BridgeRules(RuleTable):
         self._lives += 1
         self._hosts[address] = WiredHost(self._lives, name, address, syscalls.pidfd_open(pid), port, cable)
         if self._rules:
-            self._tell_kernel()
+            self._update_kernel()
         if old is not None:
             self._unbundled.discard(old)
             # Close the old pidfd last. Otherwise the new pidfd could reuse its number, and the old host's number
             # would refer to the new host.
             os.close(old.process)
 
-    def _tell_kernel(self) -> None:
+    def _update_kernel(self) -> None:
         """Update the kernel's configuration to match the current rules.
 
         A device disappears if its host is powered off during the update. In that case the update is retried.
         """
         for left in reversed(range(_ATTEMPTS)):
             try:
-                self._tell_once()
+                self._update_once()
                 return
             except OSError as error:
                 if not left or error.errno not in (errno.ENODEV, errno.ENOENT):
                     raise
 
-    def _tell_once(self) -> None:
+    def _update_once(self) -> None:
         rules = self._support.assign(self._rules.values())
         devices = {name: index for index, name in socket.if_nameindex()}
         on = [host for host in self._hosts.values() if host.port in devices and host.is_on]
         ports = {host.address: (host.port, devices[host.port]) for host in on}
         indexes = {address: index for address, (_, index) in ports.items()}
         self._bandwidth.make(traffic_classes(rules), indexes)
-        self._tell(_PORTS, port_table(rules, ports))
+        self._replace_table(_PORTS, port_table(rules, ports))
         for host in on:
             self._bundle(host, rules)
         wanted = [job for host in on for job in jobs(rules, host)]
         if wanted:
             self._queues.start(wanted, native=self._support.native_queue)
-        self._tell(_BRIDGE, bridge_table(rules, indexes))
+        self._replace_table(_BRIDGE, bridge_table(rules, indexes))
         self._queues.stop_all_but(wanted)
 
-    def _tell(self, place: str, batch: list[NetlinkMessage]) -> None:
+    def _replace_table(self, place: str, batch: list[NetlinkMessage]) -> None:
         """Replace a table in the lab's network namespace, unless it already has this content."""
         is_empty = len(batch) <= 2
-        if self._told.get(place, []) == ([] if is_empty else batch):
+        if self._sent.get(place, []) == ([] if is_empty else batch):
             return
         self._netlink = self._netlink or Netlink()
         self._netlink.batch(batch)
-        self._told[place] = [] if is_empty else batch
+        self._sent[place] = [] if is_empty else batch
 
     def _bundle(self, host: WiredHost, rules: Sequence[Rule]) -> None:
         """Disable segmentation offload on a host for as long as a rule must see its packets individually."""

@@ -44,7 +44,7 @@ from outlast._internal.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_T
 from outlast._internal.postgres.servers.foreign_cluster import as_view, describe
 from outlast._internal.postgres.servers.inspection import brief_survey
 from outlast._internal.postgres.servers.process_watch import waits
-from outlast._internal.postgres.servers.remote_probe import ServerSighting, one_line
+from outlast._internal.postgres.servers.remote_probe import ProbedServer, one_line
 from outlast._internal.postgres.servers.start_time import SERVER_START
 from outlast._internal.results.history.cluster_logs import LOG_RULES
 from outlast._internal.results.history.rule_settings import RULE_SETTINGS
@@ -165,9 +165,9 @@ class StackCluster(HostControl, FeaturedServers):
             parts = [*place.readlink().parts, *parts]
         return root / inside.relative_to("/")
 
-    async def sighting(self, node: NodeSpec) -> ServerSighting:
+    async def sighting(self, node: NodeSpec) -> ProbedServer:
         """Probe a server, and return its state or the error that prevented the probe."""
-        unseen = ServerSighting(node.address, self.facts["hosts"][node.name]["port"], None, name=node.name)
+        unseen = ProbedServer(node.address, self.facts["hosts"][node.name]["port"], None, name=node.name)
         try:
             seen = await self.probe_node(
                 node.name,

@@ -26,7 +26,7 @@ from outlast._internal.places.attached.containers.programs import patronictl_com
 from outlast._internal.places.attached.guarded import AttachedCluster
 from outlast._internal.places.attached.session import SCHEMA_NOTE, session
 from outlast._internal.places.attached.spec import AttachedSpec
-from outlast._internal.postgres.servers.remote_probe import ServerSighting
+from outlast._internal.postgres.servers.remote_probe import ProbedServer
 from outlast._internal.results.history.rule_settings import RULE_SETTINGS
 
 _DOWN: Final = ("exited", "restarting")
@@ -72,7 +72,7 @@ class ScratchCluster(AttachedCluster):
             if not any(node.healthy and node.role is Role.STANDBY for node in (await self.view()).nodes):
                 (self.lab.folder / SCHEMA_NOTE).unlink(missing_ok=True)
 
-    async def refresh_sync(self, seen: Sequence[ServerSighting] | None = None) -> None:
+    async def refresh_sync(self, seen: Sequence[ProbedServer] | None = None) -> None:
         """Do nothing, to keep the synchronous mode that was read from the configuration.
 
         Querying the servers would not reveal that mode while no standby is synchronous.

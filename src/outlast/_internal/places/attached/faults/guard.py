@@ -21,8 +21,8 @@ from outlast._internal.places.attached.candidates import NoCandidateError, find_
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.failover_obstacles import observe_once
 from outlast._internal.places.attached.faults.hooks import ContainerPowerOff, HookFault, is_container_switch
-from outlast._internal.places.attached.faults.network import CarriedCut
-from outlast._internal.places.attached.faults.processes import CarriedSignal
+from outlast._internal.places.attached.faults.network import RemotePartition
+from outlast._internal.places.attached.faults.processes import RemoteSignal
 from outlast._internal.places.attached.faults.services import CleanReboot, UnitStop
 from outlast._internal.places.attached.faults.steps import SteppedFault
 from outlast._internal.places.attached.machines import BOOT_S
@@ -51,7 +51,7 @@ class GuardedFault(Fault):
         own = None if kind.name in cluster.attached.hooks else cluster.own_fault(kind)
         self._inner = own or _made_there(kind, cluster)
         self._breaks = own is not None or isinstance(self._inner, SteppedFault)
-        self.probe_s = 0.5 if isinstance(self._inner, CarriedSignal) else 2.0
+        self.probe_s = 0.5 if isinstance(self._inner, RemoteSignal) else 2.0
         self.heal_wait_s = BOOT_S if isinstance(self._inner, SteppedFault) else 0.0
         if own is not None:
             self.probe_s = own.probe_s
@@ -274,11 +274,11 @@ def _made_there(kind: Fault, cluster: AttachedServers) -> Fault:
     if is_container_switch(kind.name, cluster.attached):
         return ContainerPowerOff(kind.name, cluster)
     if kind.name.startswith("net_"):
-        return CarriedCut(kind.name, cluster)
+        return RemotePartition(kind.name, cluster)
     if kind.name == "service_stop":
         return UnitStop(kind.name, cluster)
     if kind.name == "host_shutdown":
         return CleanReboot(kind.name, cluster)
     if kind.name.startswith(("host_", "process_")):
-        return CarriedSignal(kind.name, cluster)
+        return RemoteSignal(kind.name, cluster)
     return kind

@@ -22,7 +22,7 @@ from outlast._internal.drill.faults.base import Effect, Injection
 from outlast._internal.drill.faults.network.link_fault import around, far_ends, ports_of
 from outlast._internal.drill.faults.network.net_partition import Hosts, partition
 from outlast._internal.lab.hosts.attached.network_use import NetworkUse
-from outlast._internal.lab.hosts.attached.transport import CarriedAgent
+from outlast._internal.lab.hosts.attached.transport import RemoteAgentClient
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.net.base import CUT, Packets, Rule
 from outlast._internal.lab.net.ruleset import flow_table, pairs
@@ -39,7 +39,7 @@ KNOCK_S: Final = 0.5
 _STANDBYS: Final = f"SELECT host(client_addr) FROM {STANDBYS} r"
 
 
-class CarriedCut(SteppedFault):
+class RemotePartition(SteppedFault):
     """Implements net_partition and net_blackhole among the hosts and the ``dcs`` addresses in the cluster file."""
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
@@ -198,7 +198,7 @@ def cut_rules(cluster: Cluster, injection: Injection, dcs: tuple[str, ...]) -> l
     return partition(hosts, targets, str(params["kind"]), "none", random.Random(0))
 
 
-async def answering(agent: CarriedAgent, peers: dict[str, Any], timeout_s: float) -> dict[str, Any]:
+async def answering(agent: RemoteAgentClient, peers: dict[str, Any], timeout_s: float) -> dict[str, Any]:
     """Return the peers that respond when Outlast's agent on a machine connects to them.
 
     Args:

@@ -22,7 +22,7 @@ SSH_PORT: Final = 22
 KNOCK_S: Final = 0.5
 
 
-class CarriedSignal(SteppedFault):
+class RemoteSignal(SteppedFault):
     """Sends a signal to one of a machine's programs.
 
     A fault on a whole host first drops all traffic except its lifelines, and then signals all of the programs.

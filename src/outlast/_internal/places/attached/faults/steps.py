@@ -25,7 +25,7 @@ from outlast._internal.lab.net.ruleset import remove_table
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.machines import HERE
 from outlast._internal.places.attached.units import HostUnits
-from outlast._internal.results.history.history import Ending, Said
+from outlast._internal.results.history.history import Ending, LogExcerpt
 
 
 @dataclass(slots=True)
@@ -192,7 +192,7 @@ class SteppedFault(Fault):
             self.machines.left_down.add(host)
         disabled = await self.units.not_at_boot(host, action.services)
         self.machines.events += [
-            Said(now_ns(), host, "systemd", f"{unit} is not enabled") for unit in disabled
+            LogExcerpt(now_ns(), host, "systemd", f"{unit} is not enabled") for unit in disabled
         ]
         await self._restore_at_exit(host, self.units.steps("start", disabled))
 

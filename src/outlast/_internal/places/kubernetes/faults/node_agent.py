@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from outlast._internal.base.errors import UnavailableError
-from outlast._internal.lab.hosts.attached.transport import CarriedAgent, MachineAccess
+from outlast._internal.lab.hosts.attached.transport import MachineAccess, RemoteAgentClient
 from outlast._internal.places.kubernetes import janitor
 from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
 from outlast._internal.places.kubernetes.pod import Pod
@@ -20,7 +20,7 @@ _JOURNAL: Final = "/dev/shm"
 
 
 @contextlib.asynccontextmanager
-async def node_agent(kubectl: Kubectl, relay: RelayPlan, machine: str) -> AsyncIterator[CarriedAgent]:
+async def node_agent(kubectl: Kubectl, relay: RelayPlan, machine: str) -> AsyncIterator[RemoteAgentClient]:
     """Run Outlast's agent in a new pod on the Kubernetes node ``machine``, and yield a connection to the agent.
 
     The pod is deleted when the ``with`` block ends. Raises UnavailableError or HostError.
@@ -31,7 +31,7 @@ async def node_agent(kubectl: Kubectl, relay: RelayPlan, machine: str) -> AsyncI
     try:
         await _start(kubectl, _manifest(name, relay, machine))
         access = MachineAccess(kubectl.exec_argv(name, "relay"), relay.python, journal_folders=(_JOURNAL,))
-        agent = await CarriedAgent.start(machine, access)
+        agent = await RemoteAgentClient.start(machine, access)
         try:
             yield agent
         finally:

@@ -29,7 +29,7 @@ from outlast._internal.places.kubernetes.operators.base import dig
 from outlast._internal.results.history.history import Ending
 
 if TYPE_CHECKING:
-    from outlast._internal.lab.hosts.attached.transport import CarriedAgent
+    from outlast._internal.lab.hosts.attached.transport import RemoteAgentClient
     from outlast._internal.places.kubernetes.cluster import KubernetesCluster
 
 _KNOCK_S: Final = 0.5
@@ -219,7 +219,7 @@ class KubeletPartition(NodeCut):
         return cut_table(key, rules, node.address, owned=owned)
 
 
-async def _agent(cluster: KubernetesCluster, machine: str) -> CarriedAgent:
+async def _agent(cluster: KubernetesCluster, machine: str) -> RemoteAgentClient:
     """Return Outlast's helper process on a Kubernetes node, starting it if necessary.
 
     The helper runs until the current command releases its lock on the cluster.
@@ -237,7 +237,7 @@ async def _agent(cluster: KubernetesCluster, machine: str) -> CarriedAgent:
     return agents.on_nodes[machine]
 
 
-async def _process_agents(cluster: KubernetesCluster, nodes: Sequence[str]) -> list[CarriedAgent]:
+async def _process_agents(cluster: KubernetesCluster, nodes: Sequence[str]) -> list[RemoteAgentClient]:
     pods = await cluster.pods()
     return [await cluster.ephemeral.agent(pods[node], ContainerUse.PROCESS) for node in nodes]
 
@@ -250,7 +250,7 @@ def _held(cluster: Cluster, injection: Injection) -> HeldFault:
     return in_kubernetes(cluster).ephemeral.held[str(injection.details["key"])]
 
 
-async def _reaches_api(agent: CarriedAgent, injection: Injection, timeout_s: float) -> bool:
+async def _reaches_api(agent: RemoteAgentClient, injection: Injection, timeout_s: float) -> bool:
     servers: Any = injection.details["api"]
     for address, port in servers:
         knocked = await agent.ask(

@@ -128,7 +128,7 @@ def _gaps(history: History, workload: str, lasting: bool, always_asking: bool) -
     inside = inside[: int(np.searchsorted(inside, end_ns)) + 1]
     moments = np.concatenate([[begin_ns], inside])
     # A user's program need not report that an operation has begun, so it may be waiting at any time.
-    starts = moments if always_asking else _first_asked(history, writes, moments)
+    starts = moments if always_asking else _first_in_flight(history, writes, moments)
     pause_ns = 2 * _usual_pause_ns(acks) if always_asking else 0
     lengths = inside - np.minimum(starts[:-1], inside)
     place = int(np.argmax(lengths)) if len(lengths) else -1
@@ -208,7 +208,7 @@ def _partition_gaps(
             yield Gap(int(starts[-1]), end_ns, ended=False, partition=partition)
 
 
-def _first_asked(history: History, writes: Mask, moments: I64) -> I64:
+def _first_in_flight(history: History, writes: Mask, moments: I64) -> I64:
     """Return, for each moment, the first time from then on at which an operation was in flight.
 
     That is the moment itself if an operation was already in flight, and NEVER if none follows.

@@ -200,7 +200,7 @@ def last_healing_ns(faults: Sequence[FaultRecord]) -> int | None:
     return healed_ns
 
 
-def whole_again_s(history: History) -> float | None:
+def healthy_again_s(history: History) -> float | None:
     """Return the seconds from the end of the last fault until every node was back in service, or None if unknown.
 
     Nodes that were removed or are not expected back are ignored. O(nodes · observations).

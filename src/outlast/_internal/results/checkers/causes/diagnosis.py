@@ -38,7 +38,7 @@ from outlast._internal.results.checkers.causes.symptoms import Symptom, symptoms
 from outlast._internal.results.checkers.definition import Slowed, definition_of
 from outlast._internal.results.checkers.durability.writes import seconds_in
 from outlast._internal.results.history.features import STILL_WORKS
-from outlast._internal.results.history.history import History, Said
+from outlast._internal.results.history.history import History, LogExcerpt
 from outlast._internal.results.history.op import NEVER
 from outlast._internal.results.history.programs import PROGRAM_CAUSES
 
@@ -140,7 +140,7 @@ class Diagnostician:
         )
         searches = []
         for symptom in symptoms:
-            summary = Said(symptom.start_ns, "", FINDING_LOG, finding.summary)
+            summary = LogExcerpt(symptom.start_ns, "", FINDING_LOG, finding.summary)
             # Lines that were logged after the workload ended, while the faults were being healed, cannot
             # explain why its clients waited.
             is_cut_off = (
@@ -187,7 +187,7 @@ def _allowed_wait_s(finding: Finding, symptom: Symptom, history: History) -> flo
     return math.inf
 
 
-def _notable(history: History, symptoms: Sequence[Symptom]) -> Iterator[Said]:
+def _notable(history: History, symptoms: Sequence[Symptom]) -> Iterator[LogExcerpt]:
     """Yield the warnings and errors that were logged during a symptom's period, or shortly before it.
 
     The lines are in time order. Routine messages are left out, and so are repeats that differ only in their
@@ -202,7 +202,7 @@ def _notable(history: History, symptoms: Sequence[Symptom]) -> Iterator[Said]:
             yield line
 
 
-def _fault_lines(history: History) -> Iterator[Said]:
+def _fault_lines(history: History) -> Iterator[LogExcerpt]:
     """Yield a synthetic log line for each target of each fault, so that rules can match faults like log messages.
 
     Each line spans the time from the fault's start to its end.
@@ -216,10 +216,10 @@ def _fault_lines(history: History) -> Iterator[Said]:
         if fault.ending:
             text += f" ending={fault.ending}"
         for target in fault.targets:
-            yield Said(fault.started_ns, target, "fault", text, last_ns=fault.end_ns or NEVER)
+            yield LogExcerpt(fault.started_ns, target, "fault", text, last_ns=fault.end_ns or NEVER)
 
 
-def _client_lines(history: History, symptom: Symptom) -> Iterator[Said]:
+def _client_lines(history: History, symptom: Symptom) -> Iterator[LogExcerpt]:
     """Yield a synthetic log line for each distinct error that operations received while the problem lasted."""
     ops = history.ops
     ended = np.flatnonzero(
@@ -228,17 +228,17 @@ def _client_lines(history: History, symptom: Symptom) -> Iterator[Said]:
     for code in np.unique(ops.error[ended]).tolist():
         moments = ops.complete_ns[ended[ops.error[ended] == code]]
         text = " ".join(ops.error_names[code].split())
-        yield Said(int(moments.min()), "", "client", text, len(moments), int(moments.max()))
+        yield LogExcerpt(int(moments.min()), "", "client", text, len(moments), int(moments.max()))
 
 
-def _connection_lines(history: History, symptom: Symptom) -> Iterator[Said]:
+def _connection_lines(history: History, symptom: Symptom) -> Iterator[LogExcerpt]:
     """Yield a synthetic log line for each distinct error with which a connection was refused during the problem."""
     moments_ns: dict[str, list[int]] = {}
     for attempt in history.connections:
         if attempt.outcome == "refused" and symptom.start_ns <= attempt.end_ns <= symptom.end_ns:
             moments_ns.setdefault(attempt.error, []).append(attempt.end_ns)
     for error, ends_ns in moments_ns.items():
-        yield Said(min(ends_ns), "", "client", error, len(ends_ns), max(ends_ns))
+        yield LogExcerpt(min(ends_ns), "", "client", error, len(ends_ns), max(ends_ns))
 
 
 def _failover_progress(symptom: Symptom, history: History, logged_ns: Mapping[str, int | None]) -> Cause:

@@ -12,7 +12,7 @@ from outlast._internal.results.checkers.causes.cause import Cause, QuotedLine
 from outlast._internal.results.checkers.causes.rules import CauseRule, LinePattern
 from outlast._internal.results.checkers.causes.symptoms import Symptom
 from outlast._internal.results.checkers.durability.writes import seconds_in
-from outlast._internal.results.history.history import History, Said
+from outlast._internal.results.history.history import History, LogExcerpt
 
 LINES_MAX: Final = 6
 LEAD_NS: Final = 2 * NS_PER_S
@@ -33,14 +33,14 @@ class LogSearch:
     """
 
     symptom: Symptom
-    lines: Sequence[Said]
+    lines: Sequence[LogExcerpt]
     kinds: Mapping[str, str]
     standbys: frozenset[str]
     settings: Mapping[str, str]
 
     def matched(
         self, when: Sequence[LinePattern], unless: Sequence[LinePattern]
-    ) -> tuple[list[Said], dict[str, str]] | None:
+    ) -> tuple[list[LogExcerpt], dict[str, str]] | None:
         """Return one matching log line for each pattern of ``when``, together with template values.
 
         The values fill the placeholders in the rule's messages. The result is None if a pattern of ``when`` does not
@@ -98,7 +98,7 @@ class LogSearch:
         )
         return max(spans_ns, default=0) / NS_PER_S
 
-    def _first(self, pattern: LinePattern) -> tuple[Said, re.Match[str]] | None:
+    def _first(self, pattern: LinePattern) -> tuple[LogExcerpt, re.Match[str]] | None:
         """Return the earliest line in the symptom's period that matches a pattern, with its regex match.
 
         The result is None unless the matching lines also meet the pattern's ``at`` and ``lasting``
@@ -161,7 +161,7 @@ class LogSearch:
         return wanted in ("any", self.kinds.get(node))
 
 
-def _simultaneous(lines: Sequence[Said], nodes: frozenset[str]) -> Iterator[Said]:
+def _simultaneous(lines: Sequence[LogExcerpt], nodes: frozenset[str]) -> Iterator[LogExcerpt]:
     """Yield one log line for each period in which every one of ``nodes`` kept repeating a message.
 
     Each of ``lines`` stands for a message that one node repeated from ``at_ns`` to ``last_ns``.
@@ -172,14 +172,14 @@ def _simultaneous(lines: Sequence[Said], nodes: frozenset[str]) -> Iterator[Said
             yield replace(line, last_ns=min(other.last_ns for other in current))
 
 
-def _is_lasting(lines: Sequence[Said], symptom: Symptom) -> bool:
+def _is_lasting(lines: Sequence[LogExcerpt], symptom: Symptom) -> bool:
     """Return whether the lines and their repeats span at least a quarter of the symptom's period."""
     first_ns = max(min(line.at_ns for line in lines), symptom.start_ns)
     last_ns = min(max(max(line.at_ns, line.last_ns) for line in lines), symptom.end_ns)
     return 4 * (last_ns - first_ns) >= symptom.end_ns - symptom.start_ns
 
 
-def _in_time(line: Said, at: str, symptom: Symptom) -> bool:
+def _in_time(line: LogExcerpt, at: str, symptom: Symptom) -> bool:
     """Return whether a line, or the span of its repeats, overlaps the given part of the symptom's period."""
     start_ns, end_ns = symptom.start_ns, symptom.end_ns
     since_ns, until_ns = {
@@ -196,7 +196,7 @@ def _in_time(line: Said, at: str, symptom: Symptom) -> bool:
     return line.at_ns <= until_ns and max(line.at_ns, line.last_ns) >= since_ns
 
 
-def quoted_lines(lines: Iterable[Said], history: History) -> tuple[QuotedLine, ...]:
+def quoted_lines(lines: Iterable[LogExcerpt], history: History) -> tuple[QuotedLine, ...]:
     """Return the first LINES_MAX different lines, in time order."""
     kept = sorted(list(dict.fromkeys(lines))[:LINES_MAX], key=lambda line: line.at_ns)
     return tuple(

@@ -48,7 +48,7 @@ class _AmbiguousError(Exception):
     """Raised if the strings that were read from a key do not determine which puts and appends built them."""
 
 
-class _Way(NamedTuple):
+class _Derivation(NamedTuple):
     """One sequence of a put and appends that can have produced a string, stored as a linked list.
 
     Attributes:
@@ -61,7 +61,7 @@ class _Way(NamedTuple):
     """
 
     place: int
-    before: _Way | None
+    before: _Derivation | None
     since: int
     until: int
 
@@ -73,19 +73,19 @@ class _Key:
         writes = [op for op in ops if op[1] != "get"]
         begins = [op[3] for op in writes]
         first_end = list(accumulate((op[4] for op in reversed(writes)), min, initial=int(NEVER)))[::-1]
-        self._puts: dict[Hashable, list[_Way]] = defaultdict(list)
-        self._puts[initial].append(_Way(_NOBODY, None, -1, first_end[0]))
+        self._puts: dict[Hashable, list[_Derivation]] = defaultdict(list)
+        self._puts[initial].append(_Derivation(_NOBODY, None, -1, first_end[0]))
         self._appends: dict[str, list[tuple[int, int, int, int]]] = defaultdict(list)
         for place, f, text, begin, end in writes:
             until = first_end[bisect_right(begins, end)]
             if f == "put":
-                self._puts[text].append(_Way(place, None, begin, until))
+                self._puts[text].append(_Derivation(place, None, begin, until))
             else:
                 self._appends[text].append((place, begin, end, until))
         self._lengths = {len(text) for text in self._appends}
-        self._known: dict[str, list[_Way]] = {}
+        self._known: dict[str, list[_Derivation]] = {}
 
-    def ways(self, text: str, depth: int = 0) -> list[_Way]:
+    def ways(self, text: str, depth: int = 0) -> list[_Derivation]:
         """Return each sequence of writes that can have produced ``text`` without violating real-time order.
 
         Raise _AmbiguousError if they are too many or too long to trace, or if an append is empty.
@@ -101,7 +101,7 @@ class _Key:
             for place, begin, end, until in self._appends.get(text[-length:], ()):
                 for way in self.ways(text[:-length], depth + 1):
                     if way.since < end and begin < way.until:
-                        found.append(_Way(place, way, max(way.since, begin), until))
+                        found.append(_Derivation(place, way, max(way.since, begin), until))
         if len(found) > _WAYS_MAX:
             raise _AmbiguousError
         self._known[text] = found
@@ -162,7 +162,7 @@ def _trace(said: Intervals, ops: list[_Op], initial: Hashable) -> dict[int, int]
         _AmbiguousError: A text can have been built in more than one way.
     """
     key = _Key(ops, initial)
-    follows: dict[int, _Way] = {}
+    follows: dict[int, _Derivation] = {}
     for place, f, text, begin, end in ops:
         if f != "get":
             continue

@@ -22,7 +22,7 @@ from outlast._internal.results.history.op import I64, Mask, Ops
 
 
 @dataclass(frozen=True, slots=True)
-class Stays:
+class ElementLifetimes:
     """The lifetime of each element of a history's queues or stacks (its objects), from insertion to removal.
 
     Only objects whose elements are each inserted once are covered.
@@ -53,7 +53,7 @@ class Stays:
     undecided: Mask
 
     @classmethod
-    def of(cls, ops: Ops, all_ops: Intervals, into_name: str, out_name: str) -> Stays | Violation:
+    def of(cls, ops: Ops, all_ops: Intervals, into_name: str, out_name: str) -> ElementLifetimes | Violation:
         """Compute the lifetimes. O(n log n).
 
         Return a violation instead if an element was removed twice, or before any operation began to insert

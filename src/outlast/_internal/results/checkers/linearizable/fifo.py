@@ -21,7 +21,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from outlast._internal.results.checkers.linearizable.element_lifetimes import Stays, next_free
+from outlast._internal.results.checkers.linearizable.element_lifetimes import ElementLifetimes, next_free
 from outlast._internal.results.checkers.linearizable.intervals import Decision, Violation, intervals
 from outlast._internal.results.checkers.linearizable.models import Model
 from outlast._internal.results.history.op import I64, Mask, Ops
@@ -34,7 +34,7 @@ def fifo(model: Model, ops: Ops) -> Decision:
 
     A queue may be left undecided if it held nil, or if the result depends on what crashed dequeues removed.
     """
-    stays = Stays.of(ops, intervals(model, ops), "enqueue", "dequeue")
+    stays = ElementLifetimes.of(ops, intervals(model, ops), "enqueue", "dequeue")
     if isinstance(stays, Violation):
         return Decision(_TEST, np.zeros(len(ops), dtype=np.bool_), stays)
     if not len(stays.into):
@@ -45,7 +45,7 @@ def fifo(model: Model, ops: Ops) -> Decision:
     return Decision(*stays.decision(_TEST, ops, violation))
 
 
-def _due(stays: Stays) -> I64:
+def _due(stays: ElementLifetimes) -> I64:
     """Return the time by which each element must have been dequeued.
 
     For an element E, that is the earliest completion of a dequeue of any element that was certainly enqueued
@@ -57,7 +57,7 @@ def _due(stays: Stays) -> I64:
     return earliest[np.searchsorted(stays.into_begin[by_begin], stays.into_end)]
 
 
-def _wrong_order(stays: Stays, due: I64) -> Violation | None:
+def _wrong_order(stays: ElementLifetimes, due: I64) -> Violation | None:
     """Return a violation if an element A was enqueued before an element B, but B was dequeued before A."""
     wrong = np.flatnonzero((stays.out >= 0) & (due < stays.out_begin))
     return (
@@ -67,7 +67,7 @@ def _wrong_order(stays: Stays, due: I64) -> Violation | None:
     )
 
 
-def _overtaken(stays: Stays, element: int, due: I64, when: str) -> Violation:
+def _overtaken(stays: ElementLifetimes, element: int, due: I64, when: str) -> Violation:
     ops = stays.ops
     other = int(np.flatnonzero((stays.out_end == due[element]) & (stays.out >= 0))[0])
     first, second = (ops.op[stays.into[each]] for each in (element, other))
@@ -82,7 +82,7 @@ def _overtaken(stays: Stays, element: int, due: I64, when: str) -> Violation:
     )
 
 
-def _in_time(stays: Stays, wanted: I64, key: I64) -> I64:
+def _in_time(stays: ElementLifetimes, wanted: I64, key: I64) -> I64:
     """Count the dequeues with an unknown outcome that began in time.
 
     For each i, the result counts those on the queue ``key[i]`` that began before the time ``wanted[i]``.
@@ -91,7 +91,7 @@ def _in_time(stays: Stays, wanted: I64, key: I64) -> I64:
     return np.searchsorted(begun, wanted) - np.searchsorted(begun, stays.ops.first[key])
 
 
-def _short(stays: Stays, due: I64, missing: Mask) -> I64:
+def _short(stays: ElementLifetimes, due: I64, missing: Mask) -> I64:
     """Return the elements that must have left the queue, although no dequeue can have removed them.
 
     An element is ``missing`` if no acknowledged dequeue returned it. Only a dequeue with an unknown outcome can have
@@ -107,12 +107,12 @@ def _short(stays: Stays, due: I64, missing: Mask) -> I64:
     return late[_in_time(stays, due[late], key[late]) <= rank]
 
 
-def _too_few(stays: Stays, due: I64, missing: Mask) -> Violation | None:
+def _too_few(stays: ElementLifetimes, due: I64, missing: Mask) -> Violation | None:
     short = _short(stays, due, missing)
     return _overtaken(stays, int(short[0]), due, "had not been dequeued") if len(short) else None
 
 
-def _never_empty(stays: Stays, due: I64, missing: Mask) -> Violation | None:
+def _never_empty(stays: ElementLifetimes, due: I64, missing: Mask) -> Violation | None:
     """Return a violation if a dequeue returned "empty" while some element was certainly in the queue.
 
     Queues for which this cannot be determined are marked in ``stays.undecided``.

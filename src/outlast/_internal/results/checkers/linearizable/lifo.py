@@ -27,7 +27,7 @@ from typing import Final
 
 import numpy as np
 
-from outlast._internal.results.checkers.linearizable.element_lifetimes import Stays, next_free
+from outlast._internal.results.checkers.linearizable.element_lifetimes import ElementLifetimes, next_free
 from outlast._internal.results.checkers.linearizable.intervals import Decision, Violation, intervals
 from outlast._internal.results.checkers.linearizable.models import Model
 from outlast._internal.results.history.op import I64, Ops
@@ -45,7 +45,7 @@ def lifo(model: Model, ops: Ops) -> Decision:
 
     A stack may be left undecided if it held nil, is too deep, or has pops with an unknown outcome.
     """
-    stays = Stays.of(ops, intervals(model, ops), "push", "pop")
+    stays = ElementLifetimes.of(ops, intervals(model, ops), "push", "pop")
     if isinstance(stays, Violation):
         return Decision(_TEST, np.zeros(len(ops), dtype=np.bool_), stays)
     crashed = {key: _before_empties(stays, key) for key in np.unique(stays.ops.key[stays.crashed]).tolist()}
@@ -56,7 +56,7 @@ def lifo(model: Model, ops: Ops) -> Decision:
     return Decision(*stays.decision(_TEST, ops, None))
 
 
-def _before_empties(stays: Stays, key: int) -> list[int]:
+def _before_empties(stays: ElementLifetimes, key: int) -> list[int]:
     """Use a stack's crashed pops, whose outcome is unknown, to explain why a later pop returned "empty".
 
     If an element was pushed before the "empty" result and no pop returned it, assume that a crashed pop removed it.
@@ -79,7 +79,7 @@ _Found = Iterator[tuple[int, Violation | None]]
 """Pairs of a stack's number and its violation. The violation is None if the test gave up on that stack."""
 
 
-def _never_empty(stays: Stays) -> _Found:
+def _never_empty(stays: ElementLifetimes) -> _Found:
     """Yield a violation for each pop that returned "empty" while some element was certainly on the stack."""
     free = next_free(stays.covered(np.ones(len(stays.into), dtype=np.bool_)) == 0)
     begin, end = stays.ops.begin[stays.empties], stays.ops.end[stays.empties]
@@ -87,7 +87,7 @@ def _never_empty(stays: Stays) -> _Found:
         yield int(stays.ops.key[place]), stays.not_empty(place, "stack")
 
 
-def _without_bottom(stays: Stays, pops: dict[int, list[int]]) -> _Found:
+def _without_bottom(stays: ElementLifetimes, pops: dict[int, list[int]]) -> _Found:
     """Yield a violation for each pile (a group of overlapping elements) in which no element can be at the bottom.
 
     Args:
@@ -131,7 +131,7 @@ def _without_bottom(stays: Stays, pops: dict[int, list[int]]) -> _Found:
                 waiting.append(pile[~bottom])
 
 
-def _crossed(stays: Stays, pile: I64) -> Violation:
+def _crossed(stays: ElementLifetimes, pile: I64) -> Violation:
     ops = stays.ops
     first, last = int(pile[0]), int(pile[np.argmax(stays.out_begin[pile])])
     bottom, other = (ops.values.name(int(ops.value[stays.into[each]])) for each in (first, last))

@@ -296,7 +296,7 @@ def _internal(history: AppendHistory, anomalies: Anomalies) -> None:
     suspects = np.unique(txn_of_mop[order[shared]])
     if not len(suspects):
         return
-    suspects = suspects[_needs_a_look(history, order, shared, suspects)]
+    suspects = suspects[_needs_full_check(history, order, shared, suspects)]
     internal, future = [], []
     for txn in suspects.tolist():
         if (bad := _contradiction(txns, txn)) is not None:
@@ -317,7 +317,7 @@ def _internal(history: AppendHistory, anomalies: Anomalies) -> None:
         anomalies.add_example(case("future-read", txns, (txn,), message))
 
 
-def _needs_a_look(history: AppendHistory, order: I64, shared: Mask, suspects: I64) -> Mask:
+def _needs_full_check(history: AppendHistory, order: I64, shared: Mask, suspects: I64) -> Mask:
     """Return the mask of the transactions in ``suspects`` that need a full check of their internal consistency.
 
     ``suspects`` are the transactions that access a key more than once. For most of them, the list lengths already

@@ -257,12 +257,12 @@ class _Adjacency:
                     continue
                 came[following] = (state, label)
                 if target == goal:
-                    return self._way_back(came, begin, following)
+                    return self._path_back(came, begin, following)
                 queue.append(following)
         return None
 
     @staticmethod
-    def _way_back(
+    def _path_back(
         came: dict[tuple[int, int], tuple[tuple[int, int], int]], begin: tuple[int, int], end: tuple[int, int]
     ) -> list[tuple[int, int]]:
         way = []

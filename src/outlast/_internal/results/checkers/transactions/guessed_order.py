@@ -188,7 +188,7 @@ class GuessedOrder:
                 if (label == _KNOWN and found) or label in used:
                     continue
                 until = self._ends[source] if near else np.iinfo(np.int64).max
-                way, visited = self._way(after, target, source, until, budget)
+                way, visited = self._shortest_path(after, target, source, until, budget)
                 budget -= visited
                 if way is not None:
                     labels = {label, *(each for _, each in way)} - {_KNOWN}
@@ -202,7 +202,7 @@ class GuessedOrder:
             if found:
                 return
 
-    def _way(
+    def _shortest_path(
         self, after: dict[int, list[tuple[int, int]]], start: int, goal: int, until: int, most: int
     ) -> tuple[list[tuple[int, int]] | None, int]:
         """Return the shortest path from ``start`` to ``goal`` (None if none was found), and the count of visited nodes.

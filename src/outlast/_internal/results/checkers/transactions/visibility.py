@@ -196,7 +196,7 @@ def check_visibility(
     known = [_begin(sessions, nobody), *_edges(order.chain)]
     drawn = [_read_from(sessions, reads)]
     if found := _circles(txns, reads, known, drawn, "fractured-read"):
-        return _told(finding, level, "fractured-read", found)
+        return _reported(finding, level, "fractured-read", found)
     known.append(sessions.order)
     anomaly = "fractured-read-process"
     if level == "read-atomic":
@@ -208,10 +208,10 @@ def check_visibility(
         # `clocks` is None if the session order and the reads already form a cycle. `_circles` reports that cycle.
         if clocks is not None:
             drawn += _seen(sessions, reads, clocks)
-    return _told(finding, level, anomaly, _circles(txns, reads, known, drawn, anomaly))
+    return _reported(finding, level, anomaly, _circles(txns, reads, known, drawn, anomaly))
 
 
-def _told(finding: Finding, level: str, anomaly: str, found: list[Evidence]) -> Finding:
+def _reported(finding: Finding, level: str, anomaly: str, found: list[Evidence]) -> Finding:
     if not found:
         return finding
     return replace(
@@ -379,7 +379,7 @@ def _pram(
                 found.append(case("no-pram-order", order.txns, contradiction, said))
                 continue
         found += _view(order.txns, sessions, reads, chain)
-    return _told(finding, "pram", "no-pram-order", found)
+    return _reported(finding, "pram", "no-pram-order", found)
 
 
 def _view(txns: Txns, sessions: _Sessions, reads: _Reads, chain: tuple[I64, I64]) -> list[Evidence]:

@@ -66,7 +66,7 @@ def _events(history: History) -> Iterator[_Event]:
         outcome, f = Outcome(int(ops.outcome[index])), function_at(ops, index)
         value = value_at(ops, index)
         if not is_end and outcome is Outcome.OK:
-            value = _asked(f, value)
+            value = _invoked_value(f, value)
         event: _Event = {"index": number, "type": _TYPES[outcome] if is_end else "invoke", "f": f}
         if int(ops.process[index]) >= 0:
             event["process"] = _number_or_text(ops.process_name(index))
@@ -98,7 +98,7 @@ def _fault_events(faults: tuple[FaultRecord, ...], zero: int) -> Iterator[_Event
                 }
 
 
-def _asked(f: str, value: Any) -> Any:
+def _invoked_value(f: str, value: Any) -> Any:
     """Reconstruct the value with which an acknowledged operation was invoked, by removing its results."""
     if f in QUESTIONS and not _is_transaction(value):
         return None

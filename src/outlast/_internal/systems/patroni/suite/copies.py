@@ -75,7 +75,7 @@ async def _cluster_from_backup(script: PatroniScript) -> None:
     await script.have_all_rows(A)
     await cluster.start_node(B)
     await cluster.start_node(C)
-    await toolkit.whole(script.stage)
+    await toolkit.wait_healthy(script.stage)
     await script.replicates(A, B, C)
 
 

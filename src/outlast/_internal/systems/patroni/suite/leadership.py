@@ -32,7 +32,7 @@ async def _crash_restart(script: PatroniScript) -> None:
     await script.replicates(A, B, C)
     await script.kill(A, "postgres")
     await script.answers(f"{A} is back on timeline 1", A, TIMELINE, "00000001")
-    await toolkit.whole(script.stage)
+    await toolkit.wait_healthy(script.stage)
     await script.waits_for(A, B)
     await script.cluster.lab.hosts[A].put(
         "data/postgresql.auto.conf", b"shared_preload_libraries = 'missing'\n"

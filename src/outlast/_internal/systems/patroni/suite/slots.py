@@ -79,7 +79,7 @@ async def _ignored_slots(script: PatroniScript) -> None:
     # Switch over and back, because Patroni caches a node's slots, and a change of role makes it reread them.
     for primary in (B, A):
         await script.cluster.switchover(primary)
-        await toolkit.whole(script.stage)
+        await toolkit.wait_healthy(script.stage)
         await has_slots(script, A, "kept")
 
 

@@ -177,7 +177,7 @@ class Interpreter:
         if timeout_s:
             await self._wait_nodes(goal, timeout_s)
             return
-        seen = await self._look()
+        seen = await self._poll_monitor()
         states = [
             node.assigned if goal.assigned else node.reported
             for node in self._nodes
@@ -195,7 +195,7 @@ class Interpreter:
 
     async def _promote(self, names: Sequence[str]) -> None:
         for name in names:
-            await self._look()
+            await self._poll_monitor()
             if not any(node.is_node(name) and node.reported == "primary" for node in self._nodes):
                 call = "pgautofailover.perform_promotion(formationid, nodename)"
                 await self._request(
@@ -204,7 +204,7 @@ class Interpreter:
                 await self._wait_nodes(StateGoal(name, False, "primary"), None)
 
     async def _failover(self, formation: str | None, group: str | None) -> None:
-        await self._look()
+        await self._poll_monitor()
         call = f"perform_failover({literal(formation or 'default')}, {group or 0})"
         await self._request(f"SELECT pgautofailover.{call}")
 
@@ -332,7 +332,7 @@ class Interpreter:
             raise ClusterError("this cluster has no monitor")
         return await service.output(*service.psql(sql))
 
-    async def _look(self) -> str:
+    async def _poll_monitor(self) -> str:
         """Fetch the monitor's nodes and new events, and return a description of the nodes for error messages."""
         nodes, events = json.loads((await self._query(_LOOK.format(len(self._events)))).splitlines()[-1])
         self._nodes = [KeeperState(*row) for row in nodes]
@@ -357,7 +357,7 @@ class Interpreter:
 
     async def _wait_monitor(self, holds: Callable[[], Awaitable[bool]], timeout_s: float | None) -> None:
         async def check() -> None:
-            seen = await self._look()
+            seen = await self._poll_monitor()
             _require(await holds(), seen or "no node has registered")
 
         await _retry(check, timeout_s)

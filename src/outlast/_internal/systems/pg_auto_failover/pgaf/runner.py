@@ -19,7 +19,7 @@ from outlast._internal.base.config import ClusterSpec, load_cluster
 from outlast._internal.base.errors import OutlastError
 from outlast._internal.drill.run.aborted_runs import Unjudged, code_report, error_finding
 from outlast._internal.drill.run.node_logs import FOLDER, end_of
-from outlast._internal.drill.run.overload_monitor import OwnWatch
+from outlast._internal.drill.run.overload_monitor import OverloadMonitor
 from outlast._internal.drill.run.request import RunRequest
 from outlast._internal.lab.clusters.lifecycle import empty_lab
 from outlast._internal.lab.hosts.runtimes import LabPlan
@@ -78,7 +78,7 @@ class PgafRun:
         findings: list[Finding] = []
         for name, step in steps:
             request.say(f"step {name}")
-            began, watch, finding = now_ns(), OwnWatch(), Finding(name, Verdict.PASS, "done")
+            began, watch, finding = now_ns(), OverloadMonitor(), Finding(name, Verdict.PASS, "done")
             try:
                 async with watch.running():
                     await step()

@@ -168,7 +168,7 @@ class Balancer:
 
     async def backends(self) -> tuple[Backend, ...]:
         """Return all backends. Raises ApiError 503 when Pgpool-II does not answer."""
-        pool, states = await asyncio.gather(self._asked(self._pcp.nodes()), self._servers.states())
+        pool, states = await asyncio.gather(self._call_pgpool(self._pcp.nodes()), self._servers.states())
         names = self._servers.names()
         nobody = ServerState(False, None, None, None)
         return tuple(
@@ -195,22 +195,24 @@ class Balancer:
 
     async def settings(self) -> dict[str, str]:
         """Return Pgpool-II's current settings."""
-        return await self._asked(self._pcp.pool_status())
+        return await self._call_pgpool(self._pcp.pool_status())
 
     async def processes(self) -> tuple[dict[str, str], ...]:
         """Return the activity of the child processes that serve clients."""
-        return await self._asked(self._pcp.process_info())
+        return await self._call_pgpool(self._pcp.process_info())
 
     async def health_stats(self) -> dict[int, dict[str, str]]:
         """Return the health check statistics, by node number."""
-        nodes = await self._asked(self._pcp.nodes())
-        return {node.number: await self._asked(self._pcp.health_check_stats(node.number)) for node in nodes}
+        nodes = await self._call_pgpool(self._pcp.nodes())
+        return {
+            node.number: await self._call_pgpool(self._pcp.health_check_stats(node.number)) for node in nodes
+        }
 
     async def watchdog(self) -> WatchdogInfo | None:
         """Return the state of the watchdog, or None if it is disabled."""
         if (await self.settings()).get("use_watchdog", "off") in _OFF:
             return None
-        return await self._asked(self._pcp.watchdog_info())
+        return await self._call_pgpool(self._pcp.watchdog_info())
 
     # Operations
 
@@ -231,7 +233,7 @@ class Balancer:
             if backend.pool.attached:
                 return False
             async with self._changing_backends():
-                await self._asked(self._pcp.attach(number))
+                await self._call_pgpool(self._pcp.attach(number))
                 await self._until(
                     lambda: self._is_attached(number, True),
                     ATTACH_TIMEOUT_S,
@@ -256,7 +258,7 @@ class Balancer:
                 await self._detach_standby(backend)
                 return True
             async with self._changing_backends():
-                await self._asked(self._pcp.detach(number))
+                await self._call_pgpool(self._pcp.detach(number))
                 await self._until(
                     lambda: self._one_leads(lambda leader: leader != number),
                     MOVE_TIMEOUT_S,
@@ -282,7 +284,7 @@ class Balancer:
             before = {other.pool.number for other in await self.backends() if other.pool.attached}
             async with self._changing_backends():
                 start = now_ns()
-                await self._asked(self._pcp.promote(number, switchover=True))
+                await self._call_pgpool(self._pcp.promote(number, switchover=True))
                 await self._until(
                     lambda: self._one_leads(lambda leader: leader == number),
                     MOVE_TIMEOUT_S,
@@ -313,7 +315,7 @@ class Balancer:
                 raise ApiError(409, f"cannot rebuild {backend.name}: it is the primary")
             if backend.pool.attached:
                 await self._detach_standby(backend)
-            await self._asked(self._pcp.recover(number))
+            await self._call_pgpool(self._pcp.recover(number))
             await self._until(
                 lambda: self._is_attached(number, True), ATTACH_TIMEOUT_S, f"{backend.name} to be attached"
             )
@@ -321,14 +323,14 @@ class Balancer:
     async def reload(self) -> None:
         """Reload the configuration, and check that Pgpool-II still responds."""
         async with self._acting:
-            await self._asked(self._pcp.reload())
-            await self._asked(self._pcp.nodes())
+            await self._call_pgpool(self._pcp.reload())
+            await self._call_pgpool(self._pcp.nodes())
 
     async def stop(self, mode: str) -> None:
         """Stop Pgpool-II, and wait until all its processes have exited."""
         async with self._acting:
-            await self._asked(self._pcp.nodes())
-            await self._asked(self._pcp.stop(mode))
+            await self._call_pgpool(self._pcp.nodes())
+            await self._call_pgpool(self._pcp.stop(mode))
 
             async def runs() -> str:
                 return f"processes still running: {len(left)}" if (left := await self._process.pids()) else ""
@@ -338,8 +340,8 @@ class Balancer:
     async def rotate_log(self) -> str:
         """Start a new log file, and return the path of the old one, relative to the host's directory."""
         async with self._acting:
-            await self._asked(self._pcp.nodes())
-            return await self._asked(self._process.rotate_log())
+            await self._call_pgpool(self._pcp.nodes())
+            return await self._call_pgpool(self._process.rotate_log())
 
     async def invalidate_cache(self) -> bool:
         """Clear the query cache, and return False if it is disabled.
@@ -357,7 +359,7 @@ class Balancer:
                     "not flush",
                     "flush memcached directly",
                 )
-            await self._asked(self._process.restart(watchdog=await self.watchdog() is not None))
+            await self._call_pgpool(self._process.restart(watchdog=await self.watchdog() is not None))
             return True
 
     async def switch_watchdog(self, on: bool) -> bool:
@@ -371,7 +373,7 @@ class Balancer:
                     "cannot start the watchdog: it requires more than one Pgpool-II instance",
                     "start a cluster with three instances: `outlast up pgpool-watchdog`",
                 )
-            await self._asked(self._process.restart(watchdog=on))
+            await self._call_pgpool(self._process.restart(watchdog=on))
             return True
 
     # Helpers
@@ -379,7 +381,7 @@ class Balancer:
     async def _detach_standby(self, backend: Backend) -> None:
         number = backend.pool.number
         async with self._changing_backends():
-            await self._asked(self._pcp.detach(number))
+            await self._call_pgpool(self._pcp.detach(number))
             await self._until(
                 lambda: self._is_attached(number, False), ATTACH_TIMEOUT_S, f"{backend.name} to be detached"
             )
@@ -394,12 +396,12 @@ class Balancer:
 
         Source: failover() in Pgpool-II's src/main/pgpool_main.c.
         """
-        before = await self._asked(self._process.pcp_listener())
+        before = await self._call_pgpool(self._process.pcp_listener())
         yield
-        current = await self._asked(self._process.pcp_listener())
+        current = await self._call_pgpool(self._process.pcp_listener())
 
         async def unmet() -> str:
-            listener = await self._asked(self._process.pcp_listener())
+            listener = await self._call_pgpool(self._process.pcp_listener())
             return "it is still applying the change" if listener in (None, current) else ""
 
         if current == before:
@@ -410,7 +412,7 @@ class Balancer:
         with contextlib.suppress(ApiError):
             await self._until(unmet, QUEUED_CHANGE_S, "Pgpool-II to serve clients again")
 
-    async def _asked(self, call: Awaitable[T]) -> T:
+    async def _call_pgpool(self, call: Awaitable[T]) -> T:
         """Await a call to Pgpool-II. Raises ApiError 503 if Pgpool-II does not respond, or 502 if it refuses."""
         try:
             return await call

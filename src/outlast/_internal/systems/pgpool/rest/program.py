@@ -81,7 +81,7 @@ class AgentServers:
         nodes = agent_protocol.read_config(self._folder)["nodes"]
         numbers = {node["address"]: int(number) for number, node in nodes.items()}
         answers = await asyncio.to_thread(
-            agent_protocol.tell_all, self._folder, list(numbers), {"do": "state"}, STATE_TIMEOUT_S
+            agent_protocol.call_agents, self._folder, list(numbers), {"do": "state"}, STATE_TIMEOUT_S
         )
         return {
             numbers[address]: ServerState(True, not said["in_recovery"], said["timeline"], said["lsn"])
