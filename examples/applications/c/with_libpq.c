@@ -1,1 +1,1 @@
-../../../src/outlast/plugins/postgres/workloads/drivers/programs/with_libpq.c
+../../../src/outlast/_internal/postgres/workloads/drivers/programs/with_libpq.c

@@ -1,1 +1,1 @@
-../../../src/outlast/plugins/postgres/workloads/drivers/programs/with_pgx.go
+../../../src/outlast/_internal/postgres/workloads/drivers/programs/with_pgx.go

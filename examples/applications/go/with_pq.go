@@ -1,1 +1,1 @@
-../../../src/outlast/plugins/postgres/workloads/drivers/programs/with_pq.go
+../../../src/outlast/_internal/postgres/workloads/drivers/programs/with_pq.go

@@ -1,1 +1,1 @@
-../../../src/outlast/plugins/postgres/workloads/drivers/programs/with_pg.cjs
+../../../src/outlast/_internal/postgres/workloads/drivers/programs/with_pg.cjs

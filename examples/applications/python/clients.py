@@ -1,1 +1,1 @@
-../../../src/outlast/plugins/postgres/workloads/drivers/programs/clients.py
+../../../src/outlast/_internal/postgres/workloads/drivers/programs/clients.py
