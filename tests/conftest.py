@@ -17,7 +17,7 @@ import pytest
 from outlast._internal.base import timeout_scaling
 from outlast._internal.base.gc_pause import pause_gc
 
-pytest_plugins = ["record"]
+pytest_plugins = ["bare_server", "record"]
 
 _STATE_NUMBERS = itertools.count()
 

@@ -25,3 +25,6 @@ jobs:
       - name: Let an ordinary user create namespaces
         run: sysctl -q -e -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run ${{ (github.event_name == 'schedule' || github.ref_type == 'tag') && 'all' || '' }}
+        env:
+          # The nightly run tries the newest version of every dependency.
+          LOCK: ${{ github.event_name != 'schedule' && 'constraints.txt' || '' }}

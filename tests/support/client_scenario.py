@@ -1,6 +1,6 @@
 """The scenario that every Kafka client goes through. The leader dies once, for all clients of a run.
 
-Each client is a small program in tests/contract/raftlog/clients, since a group's members are processes that come, go
+Each client is a small program in tests/support/kafka_clients, since a group's members are processes that come, go
 and are killed. Its arguments are produce|consume|transact|read-committed|hold BOOTSTRAP TOPIC [GROUP].
 
 With ``hold``, it creates the topics TOPIC-held and TOPIC-deleted, sends "before" to the first in a transaction, prints
@@ -27,7 +27,7 @@ from confluent_kafka.cimpl import NewTopic
 from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster, WaitTimeout, wait_for
 
-PROGRAMS = Path(__file__).parents[1] / "contract/raftlog/clients"
+PROGRAMS = Path(__file__).with_name("kafka_clients")
 OPERATIONS = (
     "produce",
     "consume in a group",

@@ -24,9 +24,10 @@ from pydantic import TypeAdapter
 
 import outlast
 import raftlog.cli
+from outlast import api
 from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.config.drill import DrillSpec
-from outlast._internal.frontends import api, pytest_plugin
+from outlast._internal.frontends import pytest_plugin
 from outlast._internal.frontends.cli import main
 from outlast._internal.frontends.cli.operate import balancers
 from outlast._internal.frontends.cli.tools import listing
@@ -100,9 +101,7 @@ def _api() -> Lines:
     for name in dir(outlast):
         yield from _python(getattr(outlast, name), f"outlast.{name}")
     for name in api.__all__:
-        yield from _python(
-            None if name in dir(outlast) else getattr(api, name), f"outlast._internal.frontends.api.{name}"
-        )
+        yield from _python(None if name in dir(outlast) else getattr(api, name), f"outlast.api.{name}")
     for page in (CHECKOUT / "docs").rglob("*.md"):
         for module, names in re.findall(r"(?m)^from (outlast\.[\w.]+) import ([\w, ]+)$", page.read_text()):
             yield from (f"import {module} {name}" for name in names.split(", "))

@@ -1,4 +1,4 @@
-"""One Patroni cluster with fast timing for all tests of this folder that may share it."""
+"""One Patroni cluster with fast timing for the tests that may share it."""
 
 from __future__ import annotations
 

@@ -19,7 +19,7 @@ from outlast._internal.frontends.cli.tools.catalogue import ALERTS_DRILL
 ROOT = Path(__file__).parents[2]
 OUTLAST = str(Path(sys.executable).with_name("outlast"))
 PYTEST = (sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider")
-MANUAL_TESTS = "tests/e2e/test_manual.py"
+MANUAL_TESTS = "tests/nightly/project/test_manual.py"
 
 MANAGERS = ("patroni", "pg_auto_failover", "repmgr", "pgpool")
 ELSEWHERE = {"kubernetes": "its drills and its guide need Kubernetes nodes; run make test-kubernetes"}

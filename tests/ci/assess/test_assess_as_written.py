@@ -1,16 +1,16 @@
 """An assessment runs the user's own files, not a translation of them."""
 
 import shutil
-from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from program import outlast
 from skips import needs
 
 from outlast._internal.base.config import load_cluster
 from outlast._internal.lab.interfaces.registry import system
 
-FILES = Path(__file__).parents[1] / "support/stacks/patroni-loose"
+FILES = CHECKOUT / "tests/support/stacks/patroni-loose"
 PARTITION = "primary-partition"
 
 pytestmark = [pytest.mark.lab, pytest.mark.alone, pytest.mark.timeout(900), needs("haproxy")]

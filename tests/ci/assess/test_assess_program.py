@@ -50,10 +50,3 @@ def test_a_program_that_stays_on_a_standby_and_retries_blindly_fails_twice(tmp_p
     assert tested["lost-commit-ack"]["fails_with"] == ["program_error"]
     assert all(finding["cause"] and finding["no_remedy"] for finding in done.json["findings"])
     assert done.json["recommendation"] is None and done.json["simulated"] is None
-
-
-@pytest.mark.slow
-def test_the_same_program_passes_once_it_is_fixed(tmp_path, monkeypatch):
-    fixes = ("target_session_attrs=read-write", " ON CONFLICT DO NOTHING")
-    done = assess(tmp_path, monkeypatch, "PRIMARY KEY", *fixes)
-    assert done.json["selected_verdict"] == "pass", done.out + done.err

@@ -13,17 +13,17 @@ from typing import Any
 from unittest.mock import MagicMock
 
 import pytest
-from outlast.config import load_cluster
-from outlast.former_name import PROGRAM_VARIABLE, own_versions
-from outlast.hosts.state import cache_folder, state_folder
-from outlast.monitoring.exporter.config import ExporterConfig
-from outlast.monitoring.exporter.metrics import exposition
-from outlast.monitoring.exporter.state import LabSamples
-from outlast.monitoring.exporter_service import config_for
-from outlast.notify import webhook
-from outlast.timeout_scaling import scaled
 
 import outlast
+from outlast._internal.base.config import load_cluster
+from outlast._internal.base.former_name import PROGRAM_VARIABLE, own_versions
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.notify import webhook
+from outlast._internal.lab.hosts.state import cache_folder, state_folder
+from outlast._internal.monitoring.exporter.config import ExporterConfig
+from outlast._internal.monitoring.exporter.metrics import exposition
+from outlast._internal.monitoring.exporter.state import LabSamples
+from outlast._internal.monitoring.exporter_service import config_for
 
 DOCUMENTED = {
     "api": "Cluster FoundCluster Injected Limits OwnCluster Recorded Recording cluster",

@@ -1,15 +1,18 @@
 """Every module of a release can be imported under its old name."""
 
+import pickle
 import subprocess
 import sys
 from importlib import import_module
+from importlib.resources import files
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
-from outlast.timeout_scaling import scaled
 from public_surface import released_names
-from tests.unit.config.importers.test_importers import Machine
+from tests.quick.translate.test_importers import Machine
 
+from outlast._internal.base.timeout_scaling import scaled
 from outlast.moved import successors
 
 RELEASED = released_names()
@@ -19,23 +22,18 @@ def python(*arguments):
     return subprocess.run([sys.executable, *arguments], capture_output=True, text=True, timeout=scaled(120))
 
 
-def test_every_released_module_can_be_imported():
-    assert len(RELEASED) > 700
-    done = python("-c", "import importlib, sys; [*map(importlib.import_module, sys.argv[1:])]", *RELEASED)
-    assert (done.returncode, done.stderr) == (0, "")
-
-
-def test_every_released_function_and_class_can_be_imported():
+def test_every_released_module_function_and_class_can_be_imported():
     assert "create_topics" in RELEASED["raftlog.kafka.requests"]
     check = """import importlib, sys
 for module, *names in map(str.split, sys.argv[1:]):
+    importlib.import_module(module)
     [print(module, name) for name in names if not hasattr(importlib.import_module(module), name)]"""
     done = python("-c", check, *(" ".join([module, *names]) for module, names in RELEASED.items()))
-    assert (done.returncode, done.stdout) == (0, ""), done.stderr
+    assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
 
 
 def test_the_table_points_at_modules_that_exist():
-    for name in {name for names in successors().values() for name in names}:
+    for name in {name for names in successors().values() for name in names if "=" not in name}:
         assert import_module(name.partition(":")[0]).__spec__.origin.endswith(".py"), name
 
 
@@ -43,8 +41,8 @@ def test_a_module_that_moved_is_one_object_under_both_names():
     import outlast.systems.patroni.watchdog
     from outlast.faults import net_loss
 
-    assert net_loss is import_module("outlast.faults.network.net_loss")
-    assert outlast.systems.patroni.watchdog is import_module("outlast.plugins.patroni.watchdog")
+    assert net_loss is import_module("outlast._internal.drill.faults.network.net_loss")
+    assert outlast.systems.patroni.watchdog is import_module("outlast._internal.systems.patroni.watchdog")
 
 
 def test_a_module_that_became_a_package_keeps_its_names():
@@ -53,12 +51,39 @@ def test_a_module_that_became_a_package_keeps_its_names():
     assert Availability is import_module("outlast.checkers.availability.success_rate").Availability
 
 
-def test_a_program_runs_under_its_old_name():
+@pytest.mark.parametrize("package", ["systems", "plugins"])
+def test_a_program_runs_under_its_old_name(package):
     """A lab that an earlier release started has such command lines in its files."""
-    old = python("-m", "outlast.systems.pgpool.command")
-    new = python("-m", "outlast.plugins.pgpool.command")
+    old = python("-m", f"outlast.{package}.pgpool.command")
+    new = python("-m", "outlast._internal.systems.pgpool.command")
     assert new.returncode != 0
     assert (old.returncode, old.stderr.splitlines()[-1]) == (new.returncode, new.stderr.splitlines()[-1])
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "name"),
+    [("run.drill", "drill.run.drill", "run_drill"), ("api", "frontends.api", "cluster")],
+    ids=["split", "documented"],
+)
+def test_a_patch_under_an_old_name_takes_effect_and_is_undone(old, new, name):
+    modules = [import_module(f"outlast.{old}"), import_module(f"outlast._internal.{new}")]
+    original = getattr(modules[1], name)
+    with patch(f"outlast.{old}.{name}") as fake:
+        assert [getattr(module, name) for module in modules] == [fake, fake]
+    assert [getattr(module, name) for module in modules] == [original, original]
+
+
+def test_a_renamed_class_keeps_its_old_name_also_in_a_pickle():
+    new = import_module("outlast._internal.results.history.history").LogExcerpt
+    assert pickle.loads(b"coutlast.history.history\nSaid\n.") is new
+
+
+def test_an_old_package_still_leads_to_its_modules_and_data_files():
+    assert (
+        python("-c", "import outlast; outlast.errors.ConfigError; outlast.history.store.load_run").stderr
+        == ""
+    )
+    assert files("outlast.plugins.patroni").joinpath("presets/patroni.yaml").is_file()
 
 
 def test_a_module_that_never_existed_is_not_found():

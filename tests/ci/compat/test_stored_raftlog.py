@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from confluent_kafka import Consumer, TopicPartition
 
 from outlast._internal.base.timeout_scaling import scaled
@@ -18,7 +19,7 @@ from raftlog.errors import ConfigError
 from raftlog.node.data_folder import DataFolder
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
 
-RELEASED = Path(__file__).parents[2] / "support/released"
+RELEASED = CHECKOUT / "tests/support/released"
 PARTITIONS = {"orders": 3, "events": 1, "audit": 2}
 MESSAGES = 2000
 """Message n is ``message n``, or a tombstone when n is a multiple of 97. 1,500 of them are behind a snapshot."""

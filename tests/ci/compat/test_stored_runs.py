@@ -9,12 +9,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from checkout import CHECKOUT
 
 from outlast._internal.frontends.cli.main import run
 from outlast._internal.frontends.web.run_index import RunIndex
 from outlast._internal.results.history.live_samples import SAMPLES_FILE, read_samples
 
-RELEASED = Path(__file__).parents[2] / "support/released"
+RELEASED = CHECKOUT / "tests/support/released"
 RUNS = {
     "20261226T083955Z-lost-writes-60c5": {"verdict": "fail", "acked": 494, "acked_lost": 141},
     "20261226T083955Z-switchover-9a2b": {"verdict": "pass", "acked": 271, "acked_lost": 0},

@@ -1,7 +1,7 @@
 """The main commands work with their default options, as far as the first write.
 
-Do not add an option to make a test faster. tests/e2e/test_more_default_options.py has the other commands, and
-tests/e2e/test_balancers.py runs the cluster manager with its defaults.
+Do not add an option to make a test faster. test_more_default_options.py has the other commands, and
+tests/ci/systems/test_balancers.py runs the cluster manager with its defaults.
 """
 
 from collections.abc import Iterator

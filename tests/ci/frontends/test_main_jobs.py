@@ -1,4 +1,4 @@
-"""What Outlast is mainly used for, from the command line. tests/e2e/test_balancers.py covers the cluster manager."""
+"""What Outlast is mainly used for, from the command line. test_balancers.py covers the cluster manager."""
 
 import pytest
 from program import outlast

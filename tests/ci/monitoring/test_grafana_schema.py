@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import pytest
+from checkout import CHECKOUT
 from program import outlast
 from skips import require
 
@@ -22,7 +23,7 @@ from outlast._internal.monitoring.grafana.catalogue import DASHBOARDS
 from outlast._internal.monitoring.grafana.export import dashboard_json
 from outlast._internal.monitoring.grafana.model import Dashboard
 
-SUPPORT = Path(__file__).parents[2] / "support/grafana_schema"
+SUPPORT = CHECKOUT / "tests/support/grafana_schema"
 INSTALLED = Path("/usr/local/lib/outlast-tests/grafana-schema")
 """The directory in which tools/systems.sh installs the npm packages."""
 

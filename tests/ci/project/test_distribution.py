@@ -12,14 +12,15 @@ from email.message import Message
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 
-ROOT = Path(__file__).parents[2]
 NOT_IN_THE_WHEEL = ("src/outlast/_internal/testing/", "src/raftlog/testing/")
 SDIST_FILES = (
     "CHANGELOG.md",
     "CONTRIBUTING.md",
     "LICENSE",
     "Makefile",
+    "constraints.txt",
     "mkdocs.yml",
     "README.md",
     "SECURITY.md",
@@ -34,15 +35,17 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return a folder with the sdist and the wheel. hatchling builds without a download."""
     folder = tmp_path_factory.mktemp("dist")
     command = [sys.executable, "-m", "hatchling", "build", "-d", str(folder)]
-    subprocess.run(command, cwd=ROOT, check=True, capture_output=True, timeout=120)
+    subprocess.run(command, cwd=CHECKOUT, check=True, capture_output=True, timeout=120)
     return folder
 
 
 def tracked(*folders: str) -> set[str]:
     """Return the repository's files, also those about to be committed."""
     command = ["git", "ls-files", "--cached", "--others", "--exclude-standard", *folders]
-    listed = subprocess.run(command, cwd=ROOT, check=True, capture_output=True, text=True).stdout.split("\n")
-    return {name for name in listed if name and (ROOT / name).is_file()}
+    listed = subprocess.run(command, cwd=CHECKOUT, check=True, capture_output=True, text=True).stdout.split(
+        "\n"
+    )
+    return {name for name in listed if name and (CHECKOUT / name).is_file()}
 
 
 def metadata(wheel: Path) -> Message:
@@ -63,20 +66,20 @@ def test_the_wheel_holds_exactly_the_packages_and_the_examples(built: Path) -> N
     for needed in (
         "outlast/py.typed",
         "raftlog/py.typed",
-        "outlast/plugins/postgres/drills/node-loss/primary-power-off.yaml",
-        "outlast/plugins/patroni/presets/patroni.yaml",
+        "outlast/_internal/postgres/drills/node-loss/primary-power-off.yaml",
+        "outlast/_internal/systems/patroni/presets/patroni.yaml",
     ):
         assert needed in held
     for folder in (
-        "web/static",
-        "report/html/templates",
+        "frontends/web/static",
+        "results/report/html/templates",
         "monitoring/page/static",
         "monitoring/rules",
         "monitoring/dashboards",
         "systems/pgpool/dashboards",
         "systems/pgpool/scripts",
     ):
-        assert any(name.startswith(f"outlast/{folder}/") for name in held), folder
+        assert any(name.startswith(f"outlast/_internal/{folder}/") for name in held), folder
 
 
 def test_the_sdist_holds_the_checkout_and_nothing_else(built: Path) -> None:
@@ -94,6 +97,6 @@ def test_the_wheel_and_the_sdist_pass_twine_check(built: Path) -> None:
 
 def test_the_version_is_that_of_the_changelog(built: Path) -> None:
     (wheel,) = built.glob("*.whl")
-    version = re.search(r"^## (\d+\.\d+\.\d+)\b", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
+    version = re.search(r"^## (\d+\.\d+\.\d+)\b", (CHECKOUT / "CHANGELOG.md").read_text(), re.MULTILINE)
     assert version is not None
     assert metadata(wheel)["Version"] == version[1]

@@ -7,28 +7,30 @@ import subprocess
 import sys
 from pathlib import Path
 
+from checkout import CHECKOUT
+
 from outlast._internal.frontends.cli.main import COMMANDS
 
-ROOT = Path(__file__).parents[2]
-SITE = ROOT / "build/site"
+SITE = CHECKOUT / "build/site"
 
 
 def test_every_page_is_in_the_navigation() -> None:
-    named = set(re.findall(r"[\w/-]+\.md", (ROOT / "mkdocs.yml").read_text()))
-    pages = {str(page.relative_to(ROOT / "docs")) for page in (ROOT / "docs").rglob("*.md")}
+    named = set(re.findall(r"[\w/-]+\.md", (CHECKOUT / "mkdocs.yml").read_text()))
+    pages = {str(page.relative_to(CHECKOUT / "docs")) for page in (CHECKOUT / "docs").rglob("*.md")}
     assert pages <= named
 
 
 def test_the_site_builds_with_every_page() -> None:
     """The build is strict, so a broken link fails it."""
-    subprocess.run([sys.executable, "tools/docs_site.py"], cwd=ROOT, check=True, timeout=120)
+    subprocess.run([sys.executable, "tools/docs_site.py"], cwd=CHECKOUT, check=True, timeout=120)
     zensical = Path(sys.executable).with_name("zensical")
     made = subprocess.run(
-        [zensical, "build", "--strict", "--clean"], cwd=ROOT, capture_output=True, text=True, timeout=300
+        [zensical, "build", "--strict", "--clean"], cwd=CHECKOUT, capture_output=True, text=True, timeout=300
     )
     assert made.returncode == 0, made.stdout + made.stderr
     pages = {
-        page.relative_to(ROOT / "docs").with_suffix("").as_posix() for page in (ROOT / "docs").rglob("*.md")
+        page.relative_to(CHECKOUT / "docs").with_suffix("").as_posix()
+        for page in (CHECKOUT / "docs").rglob("*.md")
     }
     for page in pages:
         assert (SITE / page.removesuffix("README") / "index.html").is_file(), page

@@ -4,14 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-import pytest
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule, run_state_machine_as_test
 
-from raftlog.core.log import RaftLog
 from raftlog.sim.environment import FaultProfile
-from raftlog.sim.invariants import Violation
 from raftlog.sim.node import SimNode
 from raftlog.sim.simulation import VOTERS, Simulation
 
@@ -81,15 +78,5 @@ def search(schedules: int) -> None:
     run_state_machine_as_test(FaultSchedule, settings=settings(SEARCH, max_examples=schedules))
 
 
-@pytest.mark.parametrize("schedules", [20, pytest.param(1000, marks=pytest.mark.slow)])
-def test_no_schedule_breaks_raft(schedules: int) -> None:
-    search(schedules)
-
-
-@pytest.mark.slow
-def test_a_planted_bug_is_found_and_shrunk_to_a_few_steps(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(RaftLog, "is_up_to_date", lambda self, index, term: True)
-    with pytest.raises(Violation) as raised:
-        search(1000)
-    steps = [line for line in raised.value.__notes__ if "wait_s=" in line]
-    assert 1 <= len(steps) <= 4, steps
+def test_no_schedule_breaks_raft() -> None:
+    search(20)

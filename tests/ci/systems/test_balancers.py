@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from checkout import CHECKOUT
 from program import Done, outlast, outlast_in_process
 from skips import needs
 
@@ -17,7 +18,7 @@ from outlast._internal.postgres.builds.install import find
 from outlast._internal.systems.pgpool.rest import program as rest
 from outlast._internal.systems.pgpool.system import TOOLS
 
-EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
+EXAMPLES = CHECKOUT / "examples"
 SIMPLE, PRODUCTION = EXAMPLES / "pgbalancer_cluster_simple.json", EXAMPLES / "pgbalancer_cluster.json"
 
 needs_pgpool = needs(*TOOLS)
@@ -129,12 +130,6 @@ def nine_steps(file: Path) -> None:
 @needs_pgpool
 def test_the_simple_cluster_completes_the_nine_step_scenario() -> None:
     nine_steps(SIMPLE)
-
-
-@needs_pgpool
-@pytest.mark.slow
-def test_a_cluster_with_two_balancers_completes_the_nine_step_scenario() -> None:
-    nine_steps(PRODUCTION)
 
 
 def spoiled(path: tuple[Any, ...], value: Any) -> dict[str, Any]:

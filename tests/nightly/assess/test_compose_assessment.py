@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from checkout import CHECKOUT
 from daemon import need_base_image
 from program import Done, outlast
 from waiting import until
@@ -17,7 +18,7 @@ from outlast._internal.lab.hosts.docker.compose import program
 
 pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker"), pytest.mark.timeout(7200)]
 
-PROJECT = Path(__file__).parents[1] / "data" / "scratch-patroni"
+PROJECT = CHECKOUT / "tests/support/stacks" / "scratch-patroni"
 
 
 @pytest.fixture(autouse=True)

@@ -3,9 +3,9 @@
 import shutil
 import tempfile
 from contextlib import closing
-from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from skips import needs
 
 from outlast._internal.base.config import load_cluster
@@ -16,7 +16,7 @@ from outlast._internal.lab.clusters import lookup
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(400), needs("haproxy")]
 
-FILES = Path(__file__).parents[2] / "benchmarks" / "sound_cluster"
+FILES = CHECKOUT / "benchmarks" / "sound_cluster"
 DRILL = {
     "name": "move",
     "workload": {"append": {"clients": 2, "rate": 10}},

@@ -24,8 +24,8 @@ from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.workloads import WORKLOADS, WorkerConfig, split
-from outlast._internal.drill.workloads.base import content_sql
 from outlast._internal.postgres.clients.final_read import read_values
+from outlast._internal.postgres.clients.sql_final_read import content_sql
 from outlast._internal.results.history.op import NEVER, Ops, Outcome
 from outlast._internal.results.history.reading import live_counts, read_ops
 

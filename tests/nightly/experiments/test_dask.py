@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from distributed import Client
 from program import command, outlast
 from waiting import until
@@ -23,7 +24,7 @@ from outlast._internal.frontends.cli.main import run
 from outlast._internal.lab.hosts.state import runs_folder
 
 RUNS = 60
-PLANTED = Path(__file__).parents[1] / "support" / "planted"
+PLANTED = CHECKOUT / "tests/support" / "planted"
 DRILL = """
 name: quick
 cluster: {preset: streaming, nodes: 2, sync: off}
@@ -116,7 +117,7 @@ def test_a_simulated_search_finds_the_same_on_a_worker_as_here(fleet: Fleet) -> 
 
 @pytest.mark.timeout(600)
 def test_two_workers_assess_files_that_they_cannot_read(fleet: Fleet, tmp_path: Path) -> None:
-    files = shutil.copytree(Path(__file__).parents[2] / "benchmarks/sound_cluster", tmp_path / "files")
+    files = shutil.copytree(CHECKOUT / "benchmarks/sound_cluster", tmp_path / "files")
     (files / "haproxy.cfg").unlink()
     fleet.add_workers(2, apart=True)
     words = (

@@ -15,6 +15,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from daemon import small_daemon
 from first_write import (
     INTERRUPTED,
@@ -34,7 +35,7 @@ from outlast._internal.frontends.cli.examples import EXAMPLES
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.systems.pgpool.system import TOOLS as PGPOOL_PROGRAMS
 
-SAMPLES = Path(__file__).parents[2] / "examples"
+SAMPLES = CHECKOUT / "examples"
 
 CLUSTER_FILE = "{system: patroni, nodes: 3, backup: on}"
 LOAD_PROGRAM = """\

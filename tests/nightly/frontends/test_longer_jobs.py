@@ -1,7 +1,7 @@
-"""The jobs that take too long for tests/main_jobs, from the command line."""
+"""The jobs that take too long for CI, from the command line."""
 
 import pytest
-from tests.main_jobs.test_main_jobs import report_of
+from tests.ci.frontends.test_main_jobs import report_of
 from verdicts import assert_sound
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from program import outlast
 from skips import needs
 from waiting import until
@@ -23,7 +24,7 @@ from outlast._internal.systems.pgpool.system import TOOLS
 
 pytestmark = pytest.mark.timeout(400)
 
-EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
+EXAMPLES = CHECKOUT / "examples"
 LINE_TIMEOUT_S = 120
 
 

@@ -1,4 +1,4 @@
-"""The commands that tests/main_jobs/test_default_options.py has no time for work with their default options."""
+"""The commands that tests/ci/frontends/test_default_options.py has no time for work with their default options."""
 
 from __future__ import annotations
 
@@ -7,12 +7,13 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from first_write import assert_nothing_left, labs_removed, run_to_end, run_to_first_write, write_a_row
 from skips import needs
 
 from outlast._internal.systems.pgpool.system import TOOLS as PGPOOL_PROGRAMS
 
-SAMPLES = Path(__file__).parents[2] / "examples"
+SAMPLES = CHECKOUT / "examples"
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 

@@ -4,15 +4,15 @@ import json
 import shlex
 import subprocess
 import sys
-from pathlib import Path
 
+from checkout import CHECKOUT
 from pages import partition_history
 from sound_files import PGPOOL, POOLED, REPMGR, edited, write
 
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.results.history.store import RunDocument, save_run
 
-IMPORTS = Path(__file__).parents[2] / "examples/imports"
+IMPORTS = CHECKOUT / "examples/imports"
 # The audit hook sees Python's own calls. The kernel counts those of libraries and other programs, which all fail for
 # lack of a route in the new network namespace.
 WATCHER = """

@@ -11,13 +11,12 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from waiting import until
 
 import outlast
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.clusters import lookup
-
-ROOT = Path(__file__).parents[2]
 
 PROJECT = """
 import outlast, psycopg, pytest
@@ -145,7 +144,7 @@ def test_ctrl_c_while_a_cluster_comes_up_removes_it(tmp_path: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_the_example_of_testing_a_program_passes() -> None:
-    done = run_pytest(ROOT, "-s", "examples/applications", timeout_s=800)
+    done = run_pytest(CHECKOUT, "-s", "examples/applications", timeout_s=800)
     assert "1 passed" in done.stdout, done.stdout + done.stderr
     assert lookup.labs() == ()
 
@@ -155,7 +154,7 @@ def test_the_example_of_testing_a_program_passes() -> None:
 def test_the_wheel_alone_runs_a_cluster_test_in_an_empty_environment(tmp_path: Path) -> None:
     """Build it, install it with pytest and xdist alone, and run a ten-line test on two workers."""
     wheels, project, python = tmp_path / "wheels", tmp_path / "project", tmp_path / "venv/bin/python"
-    _run([sys.executable, "-m", "pip", "wheel", "--no-deps", "-w", str(wheels), str(ROOT)])
+    _run([sys.executable, "-m", "pip", "wheel", "--no-deps", "-w", str(wheels), str(CHECKOUT)])
     _run([sys.executable, "-m", "venv", str(tmp_path / "venv")])
     (wheel,) = wheels.glob("outlast-*.whl")
     _run([str(python), "-m", "pip", "install", "--quiet", str(wheel), "pytest", "pytest-xdist"])

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import psycopg
 import pytest
+from checkout import CHECKOUT
 from daemon import at_the_daemon, need_daemon, restart_daemon
 from program import command, outlast
 from verdicts import assert_sound
@@ -25,7 +26,7 @@ from outlast._internal.lab.interfaces.credentials import PASSFILE
 
 pytestmark = pytest.mark.xdist_group("docker")
 DRILLS = ("primary-power-off", "primary-partition", "frozen-primary")
-BALANCER = str(Path(__file__).parents[2] / "examples" / "pgbalancer_cluster_simple.json")
+BALANCER = str(CHECKOUT / "examples" / "pgbalancer_cluster_simple.json")
 SYSTEMS = ("patroni", "pg_auto_failover", "streaming", "pgpool")
 KILL = """
 workload: {append: {clients: 2, rate: 20/s}}

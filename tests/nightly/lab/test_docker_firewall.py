@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from skips import cannot
 
 from outlast._internal.base.timeout_scaling import scaled
@@ -42,7 +43,7 @@ def test_the_cause_is_named_and_the_daemon_of_the_tests_has_a_network() -> None:
     cannot(f"it needs root and {lacking}" if lacking or os.geteuid() != 0 else None)
     filters_bridges = Path("/proc/sys/net/bridge/bridge-nf-call-iptables").exists()
     cannot(None if filters_bridges else "br_netfilter is not loaded")
-    environment = {**os.environ, "PYTHONPATH": str(Path(__file__).parents[1] / "support")}
+    environment = {**os.environ, "PYTHONPATH": str(CHECKOUT / "tests/support")}
     script = '"$0" -c "$1" && iptables -S FORWARD'
     argv = ["unshare", "--net", "sh", "-c", script, sys.executable, IN_THE_NAMESPACE]
     done = subprocess.run(

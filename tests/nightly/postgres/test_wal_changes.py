@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import psycopg
 import pytest
 from benchmarks.bare_postgres import Server
-from tests.support.waiting import until
+from waiting import until
 
 from outlast._internal.base.units import format_lsn
 from outlast._internal.postgres.application.tables import Author, Tables, Written

@@ -9,6 +9,8 @@ from claims import CLAIMS, Claim
 from program import outlast
 from skips import require
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("claim", CLAIMS, ids=[claim.words for claim in CLAIMS])
 def test_each_documented_claim_holds(claim: Claim) -> None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 from program import USERS, outlast
 
+pytestmark = pytest.mark.slow
+
 PASS, FAIL = 0, 1
 
 KNOWN = [

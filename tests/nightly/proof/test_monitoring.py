@@ -19,6 +19,7 @@ from outlast._internal.monitoring.grafana.catalogue import DASHBOARDS
 from outlast._internal.monitoring.grafana.model import Dashboard
 
 pytestmark = [
+    pytest.mark.slow,
     pytest.mark.timeout(900),
     needs("prometheus", "prometheus-alertmanager"),
 ]

@@ -21,6 +21,8 @@ from outlast._internal.results.history.formats.sessions import SessionTxn, sessi
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.op import Outcome
 
+pytestmark = pytest.mark.slow
+
 VERDICTS = {"true": "pass", "good": "pass", "ok": "pass", "false": "fail", "bad": "fail"}
 
 

@@ -11,6 +11,8 @@ from pathlib import Path
 import pytest
 from program import outlast
 
+pytestmark = pytest.mark.slow
+
 SEEDS = int(os.environ.get("OUTLAST_SEEDS", "50"))
 FIRST = int(os.environ.get("OUTLAST_FIRST_SEED", "1"))
 

@@ -5,12 +5,13 @@ import sys
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from program import outlast
 
 from outlast._internal.results.history.store import load_run
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
-PROGRAM = Path(__file__).parents[1] / "support/append_program.py"
+PROGRAM = CHECKOUT / "tests/support/append_program.py"
 
 
 def fault(name, at=3, on="primary", heal="after_failover", **params):

@@ -7,6 +7,8 @@ import pytest
 from raftlog.sim.environment import UPGRADES
 from raftlog.sim.simulation import VOTERS, Simulation, voters_of
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("voters", sorted(set(VOTERS)))
 def test_a_hundred_seeds_break_no_invariant(voters: int) -> None:

@@ -8,14 +8,14 @@ import sys
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 
 from outlast._internal.base.timeout_scaling import scaled
 from raftlog.cli import _parser
 from raftlog.config import NodeConfig, SecuritySettings, load
 from raftlog.kafka.apis import APIS
 
-ROOT = Path(__file__).resolve().parents[3]
-TEXT = (ROOT / "docs/systems/raftlog.md").read_text(encoding="utf-8")
+TEXT = (CHECKOUT / "docs/systems/raftlog.md").read_text(encoding="utf-8")
 
 
 def test_config_in_the_document_is_read_and_names_every_key(tmp_path: Path) -> None:

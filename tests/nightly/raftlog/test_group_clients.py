@@ -9,6 +9,7 @@ from datetime import timedelta
 from pathlib import Path
 
 import kafka
+from checkout import CHECKOUT
 from confluent_kafka import Consumer, ConsumerGroupState, Producer, TopicPartition
 from confluent_kafka.admin import AclOperation, AdminClient
 from kafka_requests import ask, connect, errors, found
@@ -19,7 +20,7 @@ from waiting import until
 from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster, wait_for
 
-KAFKAJS_CONSUMER = Path(__file__).parent / "clients" / "kafkajs_commits.js"
+KAFKAJS_CONSUMER = CHECKOUT / "tests/support/kafka_clients" / "kafkajs_commits.js"
 
 
 def assigned_consumer(cluster: LocalCluster, settings: dict[str, str]) -> Consumer:

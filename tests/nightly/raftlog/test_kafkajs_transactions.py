@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from checkout import CHECKOUT
 from confluent_kafka import OFFSET_BEGINNING, Consumer, TopicPartition
 from message_log import make_topic, settings, transfer
 from skips import cannot
@@ -20,7 +21,7 @@ from skips import cannot
 from outlast._internal.base.timeout_scaling import scaled
 from raftlog.testing.local_cluster import LocalCluster
 
-PROGRAM = Path(__file__).parent / "clients" / "kafkajs_transactions.js"
+PROGRAM = CHECKOUT / "tests/support/kafka_clients" / "kafkajs_transactions.js"
 TOPIC = "t"
 """Also the transactional ID and the group."""
 MOMENTS = ("first send", "second send", "sendOffsets", "commit", "abort")

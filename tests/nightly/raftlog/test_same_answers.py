@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 import skips
 from benchmarks.kafka_brokers import kafka_cluster, missing_tools
+from checkout import CHECKOUT
 from kafka_answers.comparison import BrokerPair, compare
 from kafka_answers.differences import DIFFERENCES
 from kafka_answers.groups import groups
@@ -22,7 +23,7 @@ from message_log import planted
 
 from raftlog.testing.local_cluster import LocalCluster
 
-MANUAL = Path(__file__).resolve().parents[3] / "docs/systems/raftlog.md"
+MANUAL = CHECKOUT / "docs/systems/raftlog.md"
 SEEDS = range(int(os.environ.get("OUTLAST_SEEDS", "6")))
 KAFKA_SETTINGS = {
     "offsets.topic.num.partitions": 1,

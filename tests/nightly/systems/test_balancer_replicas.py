@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.e2e.test_balancers import PRODUCTION, SIMPLE, manager, needs_pgpool
+from tests.ci.systems.test_balancers import PRODUCTION, SIMPLE, manager, needs_pgpool
 
 
 @needs_pgpool

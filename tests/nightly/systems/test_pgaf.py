@@ -6,6 +6,7 @@ import os
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from program import outlast, outlast_in_process
 from skips import cannot, needs
 
@@ -13,7 +14,7 @@ from outlast._internal.lab.hosts.state import labs_folder, runs_folder
 from outlast._internal.postgres.builds.install import find
 
 pytestmark = needs("pg_autoctl")
-EXAMPLE = Path(__file__).parents[2] / "examples" / "power-failure.pgaf"
+EXAMPLE = CHECKOUT / "examples" / "power-failure.pgaf"
 
 
 def test_steps_pass_until_the_first_failing_one(tmp_path: Path) -> None:

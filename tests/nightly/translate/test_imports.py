@@ -6,10 +6,11 @@ import json
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from program import outlast
 from skips import needs
 
-IMPORTS = Path(__file__).resolve().parents[2] / "examples" / "imports"
+IMPORTS = CHECKOUT / "examples" / "imports"
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 

@@ -143,7 +143,7 @@ import sys
 from outlast._internal.base.config import load_drill
 from outlast._internal.drill.run.checks import validate_checks
 validate_checks(load_drill("primary-power-off"))
-print(*(name for name in sys.modules if name.startswith("outlast._internal.results.checkers.") and name.count(".") > 2))
+print(*(name for name in sys.modules if name.startswith("outlast._internal.results.checkers.") and name.count(".") > 4))
 """
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=scaled(60))
     assert {name.rpartition(".")[2] for name in done.stdout.split()} == {"checks"}, done.stderr

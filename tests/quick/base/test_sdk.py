@@ -6,29 +6,28 @@ import re
 import subprocess
 import sys
 from importlib import import_module
-from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 
 from outlast import sdk
 from outlast._internal.lab.interfaces.base import CAPABILITIES
 from outlast.contract import CheckContract, sketch_history
 from outlast.plugins.postgres import sdk as pg
 
-ROOT = Path(__file__).parents[2]
-SOURCES = [path.read_text() for path in sorted((ROOT / "examples/plugin").rglob("*.py"))]
-PAGE = (ROOT / "docs/contributing/plugins.md").read_text()
+SOURCES = [path.read_text() for path in sorted((CHECKOUT / "examples/plugin").rglob("*.py"))]
+PAGE = (CHECKOUT / "docs/contributing/plugins.md").read_text()
 
 
 def test_every_name_of_the_stub_can_be_imported() -> None:
-    names = re.findall(r" as (\w+)", (ROOT / "src/outlast/sdk.pyi").read_text())
+    names = re.findall(r" as (\w+)", (CHECKOUT / "src/outlast/sdk.pyi").read_text())
     assert sorted(names) == dir(sdk)
     assert all(getattr(sdk, name) is not None for name in names)
     assert {protocol.__name__ for protocol in CAPABILITIES.values()} <= set(names)
 
 
 def test_every_name_for_postgresql_managers_can_be_imported() -> None:
-    names = re.findall(r" as (\w+)", (ROOT / "src/outlast/plugins/postgres/sdk.pyi").read_text())
+    names = re.findall(r" as (\w+)", (CHECKOUT / "src/outlast/plugins/postgres/sdk.pyi").read_text())
     assert sorted(names) == dir(pg)
     assert all(getattr(pg, name) is not None for name in names)
 

@@ -1,4 +1,4 @@
-"""Extensions written as the manual of 0.3.0 showed still work. (Its fault and workload also run in tests/contract.)"""
+"""Extensions written as the manual of 0.3.0 showed still work. (Its fault and workload also run in tests/nightly.)"""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
+from checkout import CHECKOUT
 from released_extensions import released_extension
 
 from outlast._internal.base.config import load_cluster, load_drill
@@ -24,7 +25,7 @@ from outlast._internal.lab.routes.registry import ROUTES
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.checkers.linearizable import models
 
-DOCS = Path(__file__).parents[2] / "docs"
+DOCS = CHECKOUT / "docs"
 
 
 def test_the_checker_and_the_model_of_the_page_judge_their_histories() -> None:

@@ -11,6 +11,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from program import outlast_in_process
 from sound_clusters import CLUSTERS, EXAMPLES, HAPROXY, PATRONI, write_cluster
 
@@ -231,7 +232,7 @@ def test_a_mistyped_scope_does_not_split_a_directory_of_hosts():
 
 def test_compose_projects_are_clusters():
     for name in ("one", "two"):
-        shutil.copytree(Path(__file__).parents[2] / "support/stacks/patroni-compose", name)
+        shutil.copytree(CHECKOUT / "tests/support/stacks/patroni-compose", name)
     found = files_by_cluster()
     assert [sorted(files) for files in found.values()] == [
         sorted(map(str, Path(name).iterdir())) for name in ("one", "two")

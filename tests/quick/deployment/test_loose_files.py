@@ -8,6 +8,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from click.testing import CliRunner
 
 from outlast._internal.base.config import load_cluster
@@ -240,7 +241,7 @@ def test_supplied_rules_ask_for_the_password_that_pgpool_has(tmp_path: Path) -> 
 def test_a_directory_gets_first_boots_that_keep_each_standbys_name_and_slot(tmp_path: Path) -> None:
     root = tmp_path / "in"
     shutil.copytree(
-        Path(__file__).parents[2] / "support/stacks/pgpool-ssh",
+        CHECKOUT / "tests/support/stacks/pgpool-ssh",
         root,
         ignore=shutil.ignore_patterns("first-boot.sh"),
     )

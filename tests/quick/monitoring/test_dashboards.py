@@ -1,6 +1,6 @@
 """The rules for dashboards that Grafana's schema cannot express, such as unique IDs and panels that do not overlap.
 
-tests/contract/programs/test_grafana_schema.py checks the schema, and tests/e2e/test_monitoring.py runs the queries.
+test_grafana_schema.py checks the schema, and tests/nightly/monitoring/test_monitoring.py runs the queries.
 """
 
 from __future__ import annotations

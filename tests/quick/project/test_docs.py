@@ -4,27 +4,26 @@ from __future__ import annotations
 
 import re
 import shlex
-from pathlib import Path
 
 import click
 import pytest
+from checkout import CHECKOUT
 from claims import CLAIMS, CLOUDNATIVE_CLAIMS
 from usage import check_command
 
 from outlast._internal.experiments.suites.suite import load_suite
 from outlast._internal.lab.interfaces.registry import system
 
-ROOT = Path(__file__).parents[2]
 PAGES = tuple(
-    str(path.relative_to(ROOT))
-    for path in (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md")))
+    str(path.relative_to(CHECKOUT))
+    for path in (CHECKOUT / "README.md", *sorted((CHECKOUT / "docs").rglob("*.md")))
     if re.search(r"^ {4}outlast ", path.read_text(), re.M)
 )
 
 
 def commands(page: str) -> list[list[str]]:
     """Return the words of every indented command line of a page, without its comment."""
-    lines = re.findall(r"^ {4}outlast (.+)$", (ROOT / page).read_text(), re.M)
+    lines = re.findall(r"^ {4}outlast (.+)$", (CHECKOUT / page).read_text(), re.M)
     return [shlex.split(line, comments=True) for line in lines]
 
 
@@ -38,7 +37,7 @@ def test_every_command_on_a_page_parses(page: str) -> None:
 
 def test_every_command_in_a_table_of_equivalents_parses() -> None:
     tables = [
-        page.read_text().partition("## Equivalent commands")[2] for page in (ROOT / "docs").rglob("*.md")
+        page.read_text().partition("## Equivalent commands")[2] for page in (CHECKOUT / "docs").rglob("*.md")
     ]
     lines = re.findall(r"`outlast (.+?)`", "".join(tables))
     assert len(lines) > 20
@@ -51,7 +50,7 @@ def drills_with_weaknesses() -> set[str]:
 
 
 def track_record() -> list[str]:
-    return re.findall(r"^\|.*`outlast (.+?)`", (ROOT / "docs/concepts/track-record.md").read_text(), re.M)
+    return re.findall(r"^\|.*`outlast (.+?)`", (CHECKOUT / "docs/concepts/track-record.md").read_text(), re.M)
 
 
 @pytest.mark.parametrize("command", track_record())

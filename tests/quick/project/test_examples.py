@@ -9,6 +9,7 @@ from pathlib import Path
 
 import click
 import pytest
+from checkout import CHECKOUT
 from manual import commands
 from ruamel.yaml import YAML
 from usage import check_command
@@ -16,9 +17,8 @@ from usage import check_command
 from outlast._internal.base.config import drill_suites
 from outlast._internal.frontends import pytest_plugin
 
-ROOT = Path(__file__).parents[2]
-CI = sorted((ROOT / "examples/ci").glob("*.yml"))
-PAGE = ROOT / "docs/guides/pytest.md"
+CI = sorted((CHECKOUT / "examples/ci").glob("*.yml"))
+PAGE = CHECKOUT / "docs/guides/pytest.md"
 
 
 def scripts(node: object) -> list[str]:
@@ -49,7 +49,7 @@ def check(line: str) -> None:
         if words[1] == "suite":
             assert words[2] in drill_suites(), line
     elif "pytest" in words and "install" not in words:
-        ours = (ROOT / "src/outlast/_internal/frontends/pytest_plugin.py").read_text()
+        ours = (CHECKOUT / "src/outlast/_internal/frontends/pytest_plugin.py").read_text()
         for word in words:
             assert not word.startswith(("--ha-", "--run-")) or f'"{word}"' in ours, line
         settings = [word.partition("=")[0] for before, word in pairwise(words) if before == "-o"]
@@ -81,11 +81,11 @@ def test_an_invalid_command_line_is_detected(line: str) -> None:
 
 
 def test_the_pages_on_pytest_name_every_setting_and_their_commands_parse() -> None:
-    text = (ROOT / "docs/reference/pytest.md").read_text()
+    text = (CHECKOUT / "docs/reference/pytest.md").read_text()
     assert all(f"`{name}`" in text for name in pytest_plugin.INI)
     for option in re.findall(
         r'addoption\(\s*"(--ha-[a-z-]+)"',
-        (ROOT / "src/outlast/_internal/frontends/pytest_plugin.py").read_text(),
+        (CHECKOUT / "src/outlast/_internal/frontends/pytest_plugin.py").read_text(),
     ):
         assert option in text, option
     lines = commands(PAGE)

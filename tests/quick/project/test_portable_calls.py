@@ -1,9 +1,10 @@
 """The source uses no call that a supported build of Python lacks."""
 
 import re
-from pathlib import Path
 
-SOURCE = Path(__file__).parents[2] / "src"
+from checkout import CHECKOUT
+
+SOURCE = CHECKOUT / "src"
 NOT_IN_CONDAS_PYTHON = re.compile(
     r"\b(os\.(pidfd_open|memfd_create|copy_file_range)|signal\.pidfd_send_signal)\("
 )

@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 
 from outlast._internal.base.config import drill_names, load_cluster, load_drill, preset_names
 from outlast._internal.drill.faults.registry import faults
@@ -14,8 +15,7 @@ from outlast._internal.drill.run.checks import Terms, make_checkers
 from outlast._internal.drill.run.prepare import plan_drill
 from outlast._internal.frontends.cli.main import COMMANDS
 
-ROOT = Path(__file__).parents[2]
-DOCS = [*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")]
+DOCS = [*CHECKOUT.glob("*.md"), *(CHECKOUT / "docs").rglob("*.md")]
 
 
 @pytest.mark.parametrize("name", drill_names())
@@ -32,8 +32,8 @@ def test_every_preset_loads(name: str) -> None:
 
 
 def test_every_example_can_be_run() -> None:
-    assert load_cluster(str(ROOT / "examples/cluster.yaml")).nodes
-    drill = load_drill(str(ROOT / "examples/drill.yaml"))
+    assert load_cluster(str(CHECKOUT / "examples/cluster.yaml")).nodes
+    drill = load_drill(str(CHECKOUT / "examples/drill.yaml"))
     assert make_checkers(Terms(drill, 30.0, len(plan_drill(drill, None).plan), {}))
 
 
@@ -57,17 +57,17 @@ def test_links_between_documents_resolve() -> None:
 
 def test_every_file_that_the_architecture_names_exists() -> None:
     for name in re.findall(
-        r"`(\w+(?:/\w+)+(?:\.py)?)`", (ROOT / "docs/contributing/architecture.md").read_text()
+        r"`(\w+(?:/\w+)+(?:\.py)?)`", (CHECKOUT / "docs/contributing/architecture.md").read_text()
     ):
-        assert (ROOT / name).exists() or (ROOT / "src/outlast" / name).exists(), name
+        assert (CHECKOUT / name).exists() or (CHECKOUT / "src/outlast/_internal" / name).exists(), name
 
 
 def test_no_tracked_file_names_a_developers_local_path() -> None:
     tracked = subprocess.run(
-        ["git", "ls-files"], cwd=ROOT, capture_output=True, text=True, check=False
+        ["git", "ls-files"], cwd=CHECKOUT, capture_output=True, text=True, check=False
     ).stdout.split()
     for name in tracked:
-        path = ROOT / name
+        path = CHECKOUT / name
         if path.suffix in (".py", ".md", ".yaml", ".toml", ".sh") and path != Path(__file__):
             # The steps of a fix use that directory on the user's hosts.
             text = path.read_text(errors="replace").replace("/root/outlast-fix", "")
@@ -78,6 +78,6 @@ def test_no_tracked_file_names_a_developers_local_path() -> None:
 def test_every_page_that_the_code_names_exists() -> None:
     named = subprocess.run(
         ["git", "grep", "-ohIE", r"\bdocs/[A-Za-z_/-]+\.md", "--", ":!tests/support/released"],
-        cwd=ROOT, capture_output=True, text=True, check=False,
+        cwd=CHECKOUT, capture_output=True, text=True, check=False,
     ).stdout.split()  # fmt: skip
-    assert [name for name in sorted(set(named)) if not (ROOT / name).exists()] == []
+    assert [name for name in sorted(set(named)) if not (CHECKOUT / name).exists()] == []

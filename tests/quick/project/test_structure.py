@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 import pytest
+from checkout import CHECKOUT
 
 from outlast._internal.base.gc_pause import pause_gc
 
-ROOT: Final = Path(__file__).parents[2]
 PACKAGES: Final = ("outlast", "raftlog")
 FUNCTION_LINES_MAX: Final = 70
 PARAMETERS_MAX: Final = 7
@@ -35,7 +35,7 @@ class Module:
 def read_module(path: Path) -> Module:
     """Parse a file below ``src``."""
     text = path.read_text(encoding="utf-8")
-    name = ".".join(path.relative_to(ROOT / "src").with_suffix("").parts).removesuffix(".__init__")
+    name = ".".join(path.relative_to(CHECKOUT / "src").with_suffix("").parts).removesuffix(".__init__")
     return Module(name, text, tuple(definitions(ast.parse(text))))
 
 
@@ -51,7 +51,7 @@ def definitions(node: ast.AST) -> Iterator[ast.AST]:
 @pytest.fixture(scope="module")
 def modules() -> list[Module]:
     with pause_gc():
-        return [read_module(path) for path in sorted((ROOT / "src").rglob("*.py"))]
+        return [read_module(path) for path in sorted((CHECKOUT / "src").rglob("*.py"))]
 
 
 def functions(module: Module) -> Iterator[Function]:
@@ -143,3 +143,18 @@ def test_no_pattern_repeats_a_group_possessively(modules: list[Module]) -> None:
     possessive_group = re.compile(r"(?<!\\)\)(?:[*+?]|\{[\d,]+\})\+")
     assert possessive_group.search("(?:a|bc)*+")
     assert [module.name for module in modules if possessive_group.search(module.text)] == []
+
+
+def test_only_the_tests_of_compatibility_import_modules_by_their_old_names() -> None:
+    """mypy checks this for the source."""
+    old = []
+    for path in (
+        path for top in ("tests", "tools", "benchmarks") for path in CHECKOUT.glob(f"{top}/**/*.py")
+    ):
+        for module in re.findall(
+            r"(?m)^ *(?:from|import) (outlast[\w.]*)(?<!pytest_plugin)\s", path.read_text()
+        ):
+            file = CHECKOUT.joinpath("src", *module.split("."))
+            if "compat" not in path.parts and not (file.is_dir() or file.with_suffix(".py").is_file()):
+                old.append(f"{path.name}: {module}")
+    assert old == []

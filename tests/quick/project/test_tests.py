@@ -16,10 +16,11 @@ from types import SimpleNamespace
 from typing import cast
 
 import pytest
+from checkout import CHECKOUT
 from labs import SharedLab
 from record import summary
 
-TESTS = Path(__file__).parents[1]
+TESTS = CHECKOUT / "tests"
 FILES = sorted(TESTS.rglob("*.py"))
 SKIPS = {"skip", "skipif", "importorskip", "xfail", "SkipTest", "flaky"}
 FORBIDDEN = SKIPS | {"sleep", "sigtimedwait"}
@@ -54,14 +55,13 @@ def test_tests_sleep_and_skip_only_through_the_helpers() -> None:
 
 
 def test_what_make_test_runs_never_skips_for_lack_of_root_or_a_debian_package() -> None:
-    portable = ("unit", "tidy", "integration", "negative", "oracle", "sim", "smoke")
     asking = re.compile(r"^from skips import .*\b(needs|unless|require)\b|^import skips$", re.MULTILINE)
     found = [
         str(path.relative_to(TESTS))
         for path in FILES
-        if path.relative_to(TESTS).parts[0] in portable and asking.search(path.read_text())
+        if path.relative_to(TESTS).parts[0] == "quick" and asking.search(path.read_text())
     ]
-    assert found == [], "such tests belong in tests/contract, which make test-all runs"
+    assert found == [], "such tests belong in tests/ci or tests/nightly"
 
 
 def test_the_real_clusters_share_no_code_with_outlast() -> None:

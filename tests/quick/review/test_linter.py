@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from checkout import CHECKOUT
 from program import outlast, outlast_in_process
 from sound_clusters import write_cluster
 
@@ -118,5 +119,5 @@ def test_every_rule_can_be_listed_and_read():
 
 
 def test_the_pre_commit_hook_fails_on_an_error():
-    (hook,) = yaml.safe_load((Path(__file__).parents[3] / ".pre-commit-hooks.yaml").read_text())
+    (hook,) = yaml.safe_load((CHECKOUT / ".pre-commit-hooks.yaml").read_text())
     assert outlast_in_process(*shlex.split(hook["entry"])[1:], *hook["args"]).code == 1

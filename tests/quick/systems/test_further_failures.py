@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from advised_clusters import findings, printed_settings, write_cluster
+from checkout import CHECKOUT
 
 from outlast._internal.base.config import ClusterSpec, load_cluster
 from outlast._internal.lab.interfaces.assessment import FailureMode, ObservedSymptom
@@ -15,8 +16,6 @@ from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.places.as_written.production.observed import wal_bytes_per_s
 from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.results.history.assessment import FindingKind
-
-ROOT = Path(__file__).parents[3]
 
 
 def failures(spec: ClusterSpec) -> dict[str, FailureMode]:
@@ -35,7 +34,7 @@ def first_remedy(spec: ClusterSpec, name: str, kind: FindingKind, rto_s: float |
 
 @pytest.fixture
 def hosts(tmp_path: Path) -> Path:
-    return shutil.copytree(ROOT / "examples/patroni-keepalived", tmp_path / "hosts")
+    return shutil.copytree(CHECKOUT / "examples/patroni-keepalived", tmp_path / "hosts")
 
 
 def edited(hosts: Path, old: str, new: str) -> ClusterSpec:
@@ -46,7 +45,7 @@ def edited(hosts: Path, old: str, new: str) -> ClusterSpec:
 
 
 def with_wal_rate(hosts: Path, bytes_per_s: int) -> ClusterSpec:
-    facts = json.loads((ROOT / "tests/support/facts-v1.json").read_text())
+    facts = json.loads((CHECKOUT / "tests/support/facts-v1.json").read_text())
     facts["hosts"][0]["server"]["wal_bytes_per_s"] = bytes_per_s
     (hosts / "facts.json").write_text(json.dumps(facts))
     return load_cluster(str(hosts))

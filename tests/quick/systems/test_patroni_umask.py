@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 
-PATRONI_YML = Path(__file__).parents[3] / "examples/imports/compose/patroni.yml"
+PATRONI_YML = CHECKOUT / "examples/imports/compose/patroni.yml"
 SCRIPT = """
 import asyncio, os, sys
 from outlast._internal.assess.assessor import AssessmentRequest, Assessor

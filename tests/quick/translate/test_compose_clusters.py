@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
-from tests.unit.config.importers.test_importers import Machine
+from tests.quick.translate.test_importers import Machine
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.translate.evidence import ImportOptions

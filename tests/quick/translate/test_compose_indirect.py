@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.unit.config.importers.test_compose_clusters import (
+from tests.quick.translate.test_compose_clusters import (
     PATRONI_YML,
     PRIMARY,
     STANDBY,
@@ -14,7 +14,7 @@ from tests.unit.config.importers.test_compose_clusters import (
     project,
     warnings,
 )
-from tests.unit.config.importers.test_importers import Machine
+from tests.quick.translate.test_importers import Machine
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.translate.importing import Imported, import_files

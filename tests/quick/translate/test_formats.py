@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.unit.config.importers.test_importers import SAMPLES, SETS, imported, said, sample
+from tests.quick.translate.test_importers import SAMPLES, SETS, imported, said, sample
 
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.config.importers.base import Action, without_secrets

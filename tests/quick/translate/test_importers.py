@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
@@ -18,7 +19,7 @@ from outlast._internal.base.config.writing import written
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.translate.importing import Imported, import_files
 
-SAMPLES = Path(__file__).parents[4] / "examples" / "imports"
+SAMPLES = CHECKOUT / "examples" / "imports"
 SETS: Mapping[str, tuple[str, ...]] = {
     "patroni": ("patroni-1.yml", "patroni-2.yml", "patroni-3.yml"),
     "haproxy": ("haproxy.cfg",),

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.unit.config.importers.test_importers import SAMPLES, imported, sample
-from tests.unit.config.importers.test_patroni_files import read, warnings
+from tests.quick.translate.test_importers import SAMPLES, imported, sample
+from tests.quick.translate.test_patroni_files import read, warnings
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.systems.patroni.settings import PatroniTiming, timing

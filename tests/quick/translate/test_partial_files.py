@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.unit.config.importers.test_compose_clusters import (
+from tests.quick.translate.test_compose_clusters import (
     PATRONI_YML,
     PRIMARY,
     STANDBY,
@@ -14,8 +14,8 @@ from tests.unit.config.importers.test_compose_clusters import (
     project,
     warnings,
 )
-from tests.unit.config.importers.test_importers import Machine
-from tests.unit.config.importers.test_inventories import INVENTORY
+from tests.quick.translate.test_importers import Machine
+from tests.quick.translate.test_inventories import INVENTORY
 
 from outlast._internal.translate.importing import Imported, import_files
 

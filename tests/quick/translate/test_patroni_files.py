@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from tests.unit.config.importers.test_importers import SAMPLES, Machine
+from tests.quick.translate.test_importers import SAMPLES, Machine
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.systems.patroni import settings

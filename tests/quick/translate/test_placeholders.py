@@ -4,7 +4,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from tests.unit.config.importers.test_importers import imported
+from tests.quick.translate.test_importers import imported
 
 from outlast._internal.base.errors import ConfigError
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.unit.config.importers.test_importers import imported
-from tests.unit.config.importers.test_server_files import warnings, write
+from tests.quick.translate.test_importers import imported
+from tests.quick.translate.test_server_files import warnings, write
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.systems.pgpool.refusals import refusals

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.unit.config.importers.test_importers import Machine, imported
+from tests.quick.translate.test_importers import Machine, imported
 
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.base.config.importers.registry import importer_of

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.unit.config.importers.test_compose_clusters import PATRONI_YML, names, pair, project, warnings
-from tests.unit.config.importers.test_importers import Machine
+from tests.quick.translate.test_compose_clusters import PATRONI_YML, names, pair, project, warnings
+from tests.quick.translate.test_importers import Machine
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.translate.evidence import ImportOptions

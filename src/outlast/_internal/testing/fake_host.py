@@ -1,7 +1,7 @@
 """A lab without isolation, for unit tests. Hosts are directories, and programs are plain child processes.
 
 It has no namespaces and no network of its own, and no ``outlast`` command uses it. It implements the parts of the host
-and lab protocols that need no kernel support. tests/contract runs the same tests on this lab and on real labs.
+and lab protocols that need no kernel support. The same contract tests run on this lab and on real labs.
 """
 
 from __future__ import annotations

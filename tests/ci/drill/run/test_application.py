@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from program import outlast
 from skips import needs
 
@@ -91,14 +92,8 @@ def partition(tmp_path, monkeypatch, program, sync):
     return done
 
 
-def each_program(usual):
-    """Parametrise a test over the programs. Only ``make proof`` runs those other than the usual one."""
-    cases = [pytest.param(name, marks=() if name == usual else pytest.mark.slow) for name in PROGRAMS]
-    return pytest.mark.parametrize("program", cases)
-
-
 @needs("node")
-@each_program(usual="node")
+@pytest.mark.parametrize("program", ["node"])
 def test_a_partition_loses_commits_without_a_synchronous_standby(tmp_path, monkeypatch, program):
     done = partition(tmp_path, monkeypatch, program, sync="off")
     found = done.json["program"]
@@ -154,7 +149,7 @@ async def test_the_drills_own_queries_see_what_the_wal_cannot(run, cluster):
 
 def beside_a_writer(*programs, **command):
     """Return a drill in which a sound writer runs beside more programs, and all their sessions are ended."""
-    script = [sys.executable, "-c", (Path(__file__).parents[1] / "support/steady_programs.py").read_text()]
+    script = [sys.executable, "-c", (CHECKOUT / "tests/support/steady_programs.py").read_text()]
     workload = {
         "setup": "psql -c 'CREATE TABLE IF NOT EXISTS orders (id int)'",
         "processes": {name: [*script, name] for name in programs},

@@ -1,6 +1,6 @@
 """Accepted pairs of fault and target take effect on real clusters, for each kind of host.
 
-test_every_fault.py covers each fault on its usual target; tests/unit/faults/test_every_target.py says what is accepted.
+test_every_fault.py covers each fault on its usual target; test_every_target.py says what is accepted.
 """
 
 from __future__ import annotations

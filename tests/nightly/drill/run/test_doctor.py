@@ -190,7 +190,7 @@ async def test_a_published_port_that_another_program_holds_is_found(cluster: Clu
 
 
 async def test_a_full_disk_is_found(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    # This test raises the threshold. tests/e2e/test_startup_failures.py fills a real disk.
+    # This test raises the threshold. tests/nightly/lab/test_startup_failures.py fills a real disk.
     free = shutil.disk_usage(cluster.lab.folder).free
     monkeypatch.setattr(examinations, "DISK_BYTES_MIN", free * 2)
     async with restored(cluster) as up:

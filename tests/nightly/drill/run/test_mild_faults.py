@@ -1,4 +1,4 @@
-"""Mild disturbances of a healthy cluster lose nothing. Drills that must fail are in tests/smoke and tests/proof."""
+"""Mild disturbances of a healthy cluster lose nothing."""
 
 from __future__ import annotations
 

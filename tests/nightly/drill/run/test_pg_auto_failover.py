@@ -8,8 +8,8 @@ from pathlib import Path
 import psycopg
 import pytest
 from labs import lab_up
+from shared_cluster import Runner
 from skips import unless
-from tests.drills.conftest import Runner
 from verdicts import assert_sound
 
 from outlast._internal.base.config import load_cluster

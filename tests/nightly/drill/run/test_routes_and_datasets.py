@@ -21,13 +21,13 @@ from outlast._internal.drill.run.conclude import RunResult
 from outlast._internal.drill.run.drill import run_drill
 from outlast._internal.drill.run.prepare import plan_drill, prepare_drill
 from outlast._internal.drill.run.request import RunRequest
-from outlast._internal.drill.workloads.base import content_sql
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.lab.hosts.state import runs_folder
 from outlast._internal.lab.interfaces.base import HasServers
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.lab.routes.base import services_of
 from outlast._internal.postgres.builds.install import find
+from outlast._internal.postgres.clients.sql_final_read import content_sql
 from outlast._internal.postgres.datasets.healthcare_rows import row_counts
 from outlast._internal.postgres.datasets.load import DATASETS
 from outlast._internal.postgres.routes.haproxy import server_states

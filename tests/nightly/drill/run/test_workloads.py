@@ -83,7 +83,7 @@ async def test_a_workload_that_cannot_start_exits_with_the_code_of_its_verdict(
     run: Any, verdict: Verdict, code: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
-        "outlast._internal.drill.run.cluster_subject.excused",
+        "outlast._internal.drill.run.cluster_subject.invalidate_if_overloaded",
         lambda finding, *_: replace(finding, verdict=verdict),
     )
     with pytest.raises(ClusterError) as raised:

@@ -2,15 +2,15 @@
 
 import re
 import shutil
-from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from program import outlast
 from skips import needs
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
-EXAMPLE = Path(__file__).parents[2] / "examples/patroni-keepalived"
-STACKS = Path(__file__).parents[1] / "support/stacks"
+EXAMPLE = CHECKOUT / "examples/patroni-keepalived"
+STACKS = CHECKOUT / "tests/support/stacks"
 
 
 def comes_up(directory, name):

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from checkout import CHECKOUT
 
 from outlast._internal.assess.compose import attaching, joining, survey
 from outlast._internal.assess.compose.attaching import _left_out
@@ -148,7 +149,7 @@ def test_a_node_in_several_networks_is_dialled_where_its_server_listens() -> Non
 def test_a_finding_on_a_generated_line_leaves_its_rule_on_for_the_users_files(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    top = Path(__file__).parents[3] / "examples/patroni-keepalived"
+    top = CHECKOUT / "examples/patroni-keepalived"
     unit = "db1/etc/systemd/system/patroni.service"
     items = [
         SimpleNamespace(rule="not-rendered", file=unit, line=4),

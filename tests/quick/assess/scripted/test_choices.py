@@ -3,9 +3,9 @@
 import io
 import shlex
 import shutil
-from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from rich.console import Console
 from scripted_labs import Happening, ScriptedLabs, report_of
 
@@ -111,7 +111,7 @@ async def test_two_failures_never_get_opposite_advice(assess, monkeypatch, has_r
 
 @pytest.mark.parametrize(("restart", "is_restarted"), [(None, True), ("on-failure", True), ("no", False)])
 def test_a_translation_restarts_patroni_only_if_its_unit_does(tmp_path, restart, is_restarted):
-    files = shutil.copytree(Path(__file__).parents[2] / "support/stacks/patroni-loose", tmp_path / "files")
+    files = shutil.copytree(CHECKOUT / "tests/support/stacks/patroni-loose", tmp_path / "files")
     (files / "haproxy.cfg").unlink()  # HAProxy may not be installed
     if restart:
         unit = f"[Service]\nUser=postgres\nExecStart=/usr/bin/patroni /etc/patroni.yml\nRestart={restart}\n"

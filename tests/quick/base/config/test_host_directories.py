@@ -4,6 +4,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from program import outlast_in_process
 from sound_files import write
 
@@ -16,8 +17,8 @@ from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.places.as_written.guest.seal import breaches
 from outlast._internal.places.as_written.section import facts_of
 
-EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
-STACKS = Path(__file__).parents[2] / "support/stacks"
+EXAMPLE = CHECKOUT / "examples/patroni-keepalived"
+STACKS = CHECKOUT / "tests/support/stacks"
 
 
 @pytest.fixture

@@ -33,8 +33,8 @@ examples = settings(
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 
-SHIPPED = sorted(Path(outlast.__file__).parent.glob("plugins/*/presets/*.yaml")) + sorted(
-    Path(outlast.__file__).parent.glob("plugins/*/drills/*/*.yaml")
+SHIPPED = sorted(Path(outlast.__file__).parent.glob("**/presets/*.yaml")) + sorted(
+    Path(outlast.__file__).parent.glob("**/drills/*/*.yaml")
 )
 TEXTS = [path.read_text() for path in SHIPPED]
 DOCUMENTS: list[Any] = [YAML(typ="safe", pure=True).load(text) for text in TEXTS]

@@ -7,6 +7,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from checkout import CHECKOUT
 from program import outlast_in_process
 
 from outlast._internal.base.config import load_cluster
@@ -24,9 +25,9 @@ from outlast._internal.places.as_written.reading.reader import read_stack, stack
 from outlast._internal.places.as_written.remedies.fixes import changes_of
 from outlast._internal.places.as_written.section import facts_of
 
-SOUND = Path(__file__).parents[2] / "support/facts-v1.json"
+SOUND = CHECKOUT / "tests/support/facts-v1.json"
 """Three hosts with a required watchdog and strict synchronous replication. db1 is the primary."""
-EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
+EXAMPLE = CHECKOUT / "examples/patroni-keepalived"
 
 
 def facts(*changes):

@@ -1,6 +1,6 @@
 """Every pair of fault and target on each system is accepted or refused as these tables say, without a lab.
 
-tests/contract/faults/test_every_kind_of_target.py injects accepted pairs of each kind into real clusters.
+tests/nightly/drill/faults/test_every_kind_of_target.py injects accepted pairs of each kind into real clusters.
 """
 
 from __future__ import annotations

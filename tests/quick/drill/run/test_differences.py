@@ -13,10 +13,11 @@ from patroni.postgresql.config import ConfigHandler
 from patroni.watchdog.base import WatchdogConfig
 
 from outlast._internal.base.config import WorkloadSpec, load_cluster
-from outlast._internal.drill.run.differences import all_differences, rendered_clients, rendered_cluster
+from outlast._internal.drill.run.differences import all_differences, rendered_cluster
 from outlast._internal.lab.interfaces.defaults import same_value
 from outlast._internal.postgres.backups.backup import with_archive
 from outlast._internal.postgres.builds.install import find
+from outlast._internal.postgres.clients.defaults import rendered_clients
 from outlast._internal.postgres.servers.defaults import server_table
 from outlast._internal.postgres.servers.dsn import multi_host_dsn
 from outlast._internal.postgres.servers.settings import text

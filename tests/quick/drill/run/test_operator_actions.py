@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from histories import Story, fault, s, steady
 from rich.console import Console
 
@@ -62,7 +63,7 @@ def test_a_bad_switch_is_refused(override: str, message: str) -> None:
 
 
 def test_the_manual_has_a_row_for_each_action() -> None:
-    page = (Path(__file__).parents[3] / "docs/concepts/labs.md").read_text()
+    page = (CHECKOUT / "docs/concepts/labs.md").read_text()
     page = page.partition("## Operator actions")[2].partition("\n## ")[0]
     assert tuple(re.findall(r"^\| `(\w+)` \|", page, re.MULTILINE)) == OPERATOR_ACTIONS
 

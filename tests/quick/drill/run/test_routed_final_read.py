@@ -8,8 +8,8 @@ from itertools import count
 from typing import Any
 
 from histories import content
-from outlast._internal.drill.run.routed_final_read import read_contents
 
+from outlast._internal.drill.workloads.routed_final_read import read_contents
 from outlast._internal.results.history.history import NodeContent
 
 

@@ -180,11 +180,14 @@ async def test_a_worker_that_crashes_while_it_stops_is_noticed(supervisor, tmp_p
 
 
 async def test_a_task_that_crashed_before_a_run_counts_only_for_its_own_lab(supervisor, tmp_path):
+    started = asyncio.Event()
+
     async def operate():
+        started.set()
         crash()
 
     async with _supervisor.lab_task("operator", operate(), tmp_path), supervisor.running():
-        await asyncio.sleep(0)
+        await started.wait()
         _supervisor.require_lab_tasks(tmp_path / "other")
         with pytest.raises(OwnFailureError, match="operator crashed"):
             _supervisor.require_lab_tasks(tmp_path)

@@ -8,15 +8,10 @@ from xml.etree import ElementTree
 import pytest
 from program import USERS, outlast
 
-
-def any_user(usual: str) -> pytest.MarkDecorator:
-    """Parametrise a test over users: ``make test`` runs it as the usual one, ``make proof`` as the other."""
-    return pytest.mark.parametrize(
-        "user", [pytest.param(user, marks=[] if user == usual else pytest.mark.slow) for user in USERS]
-    )
+pytestmark = pytest.mark.lab
 
 
-@any_user(USERS[-1])
+@pytest.mark.parametrize("user", USERS[-1:])
 def test_a_cluster_starts_serves_queries_and_leaves_no_residue(user: str) -> None:
     up = outlast("up", "patroni", "--profile", "fast", "--json", user=user)
     assert up.code == 0, up.err
@@ -62,7 +57,7 @@ def test_a_cluster_starts_serves_queries_and_leaves_no_residue(user: str) -> Non
 
 
 @pytest.mark.alone
-@any_user(USERS[0])
+@pytest.mark.parametrize("user", USERS[:1])
 def test_a_drill_prints_its_verdict_and_can_be_reported_and_judged_again(user: str, tmp_path: Path) -> None:
     drill = tmp_path / "quick.yaml"
     drill.write_text(

@@ -1,4 +1,4 @@
-"""Which discarded commits count as acknowledged. tests/proof/test_server_counts.py checks this on real clusters."""
+"""Which discarded commits count as acknowledged. test_server_counts.py checks this on real clusters."""
 
 from types import SimpleNamespace
 

@@ -9,8 +9,9 @@ from random import Random
 import pytest
 
 from outlast._internal.base.errors import ConfigError
-from outlast._internal.drill.workloads import WORKLOADS, AppendWorkload, WorkerConfig, split
+from outlast._internal.drill.workloads import WORKLOADS, WorkerConfig, split
 from outlast._internal.postgres.clients.endpoints import endpoints
+from outlast._internal.postgres.workloads.append import AppendWorkload
 
 
 def config(dsn: str = "host=10.0.0.1", **given: object) -> WorkerConfig:

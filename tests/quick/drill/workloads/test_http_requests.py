@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 from rich.console import Console
-from tests.support.waiting import until
+from waiting import until
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.secrets import redacted_command, redacted_value

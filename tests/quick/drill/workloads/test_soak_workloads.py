@@ -6,8 +6,8 @@ from itertools import islice
 from random import Random
 
 from outlast._internal.drill.workloads import WORKLOADS, Invocation, Options
-from outlast._internal.drill.workloads.base import OnReadOnly, Paced
 from outlast._internal.postgres.workloads.soak_rows import INSERT, UPDATE, row_name
+from outlast._internal.postgres.workloads.sql import OnReadOnly, Paced
 
 
 def calls(process: int, count: int, clients: int = 1, first: int = 0) -> list[Invocation]:

@@ -1,4 +1,4 @@
-"""The search of a simulation, on a model with planted defects. The real model is in tests/e2e."""
+"""The search of a simulation, on a model with planted defects. The real model is in tests/nightly."""
 
 from __future__ import annotations
 

@@ -62,7 +62,7 @@ async def test_overload_excuses_a_slow_failover_only_if_the_timeouts_could_meet_
 
     suite = Suite("x", "X", None, (), (SuiteCheck("too-slow", "", too_slow),))
     with (
-        patch.object(SuiteLabs, "cluster", AsyncMock(return_value=Mock(spec=["spec"]))),
+        patch.object(SuiteLabs, "cluster", AsyncMock(return_value=Mock(spec=["spec", "lab"]))),
         patch.object(suite_module, "wait_until_ready", AsyncMock()),
         patch.object(
             suite_module,

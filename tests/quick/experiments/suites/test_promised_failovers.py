@@ -10,7 +10,7 @@ import pytest
 import outlast
 from outlast._internal.base.config import load_drill
 
-DRILLS = sorted((Path(outlast.__file__).parent / "plugins").glob("*/drills/*/*.yaml"))
+DRILLS = sorted(Path(outlast.__file__).parent.glob("**/drills/*/*.yaml"))
 PROMISE = re.compile(
     r"failover|tak(?:es|en|e) over|another (?:node )?leads|(?:others|members) elect|switchover|move a healthy primary",
     re.IGNORECASE,

@@ -67,7 +67,7 @@ async def test_an_interrupted_suite_reports_its_partial_results(tmp_path: Path) 
     checks = tuple(SuiteCheck(name, name, act) for name, act in (("a", passes), ("b", hangs), ("c", passes)))
     request = RunRequest(seed=1, replay="outlast suite x", new_folder=lambda _name: tmp_path)
     with (
-        patch.object(SuiteLabs, "cluster", AsyncMock(return_value=Mock(spec=["spec"]))),
+        patch.object(SuiteLabs, "cluster", AsyncMock(return_value=Mock(spec=["spec", "lab"]))),
         patch.object(suite_module, "wait_until_ready", AsyncMock()),
     ):
         running = asyncio.create_task(run_suite(Suite("x", "X", None, (), checks), request, shown.append))
@@ -113,7 +113,7 @@ async def test_a_skipped_test_starts_no_lab() -> None:
     checks = (SuiteCheck("skipped", "", passes, needs=("has-keys",)), SuiteCheck("runs", "", passes))
     shown: list[Any] = []
     with (
-        patch.object(SuiteLabs, "cluster", AsyncMock(return_value=Mock(spec=["spec"]))) as start,
+        patch.object(SuiteLabs, "cluster", AsyncMock(return_value=Mock(spec=["spec", "lab"]))) as start,
         patch.object(suite_module, "wait_until_ready", AsyncMock()),
     ):
         await run_suite(Suite("x", "X", None, (), checks), RunRequest(seed=1), shown.append)
@@ -162,7 +162,7 @@ async def test_a_test_that_raises_does_not_stop_the_suite_and_its_result_is_stor
     checks = (*map(raising, errors), SuiteCheck("last", "", passes))
     request = RunRequest(seed=1, replay="outlast suite x", new_folder=lambda _name: next(folders))
     with (
-        patch.object(SuiteLabs, "cluster", AsyncMock(return_value=Mock(spec=["spec"]))),
+        patch.object(SuiteLabs, "cluster", AsyncMock(return_value=Mock(spec=["spec", "lab"]))),
         patch.object(suite_module, "wait_until_ready", AsyncMock()),
     ):
         report = await run_suite(Suite("x", "X", None, (), checks), request)

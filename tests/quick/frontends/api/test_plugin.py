@@ -222,10 +222,18 @@ def test_loading_the_plugin_imports_almost_nothing_of_outlast() -> None:
     """Every pytest run in the environment pays for these imports: the plugin's module and the top-level package."""
     program = (
         "import pytest, sys; before = set(sys.modules); import outlast.pytest_plugin; "
-        "print(sorted(name for name in set(sys.modules) - before if not name.startswith('_')))"
+        "print(*sorted(name for name in set(sys.modules) - before if not name.startswith('_')))"
     )
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
-    assert done.stdout.strip() == "['outlast', 'outlast.moved', 'outlast.plugins', 'outlast.pytest_plugin']"
+    assert done.stdout.split() == [
+        "outlast",
+        "outlast._internal",
+        "outlast._internal.frontends",
+        "outlast._internal.frontends.pytest_plugin",
+        "outlast._internal.plugins",
+        "outlast.moved",
+        "outlast.pytest_plugin",
+    ]
 
 
 @pytest.mark.parametrize("dsn", ["host=127.0.0.1 password='hunter 2'", "postgresql://app:hunter2@127.0.0.1"])

@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 
 import raftlog.cli
 from outlast._internal.base.config import load_cluster
@@ -28,7 +29,7 @@ from outlast._internal.postgres.servers.settings import POSTGRES_PORT
 from raftlog.testing.ports import free_ports
 
 LONG = "x" * 5000
-EXAMPLE = Path(__file__).parents[3] / "examples" / "pgbalancer_cluster_simple.json"
+EXAMPLE = CHECKOUT / "examples" / "pgbalancer_cluster_simple.json"
 
 
 @pytest.mark.parametrize(

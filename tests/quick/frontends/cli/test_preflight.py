@@ -184,7 +184,7 @@ def refused(name: str, param: str, value: object) -> bool:
 def test_every_shipped_timeline_fits_its_own_cluster(
     suite_name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Upgrades depend on the installed versions (tests/drills/test_upgrades.py), and pods on tests/kubernetes."""
+    """Upgrades depend on the installed versions (test_upgrades.py), and pods on tests/kubernetes."""
     monkeypatch.setattr(PlannedLab, "lacks", lambda *_: None)
     for service in (HaproxyService, PgbouncerService):
         monkeypatch.setattr(service, "unavailable_reason", lambda *_: None)

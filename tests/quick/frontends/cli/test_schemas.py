@@ -8,16 +8,17 @@ from typing import Any
 
 import jsonschema
 import pytest
+from checkout import CHECKOUT
 from ruamel.yaml import YAML
 
 import outlast
 from outlast._internal.frontends.cli.tools.schemas import schema
 
 PACKAGE = Path(outlast.__file__).parent
-EXAMPLES = Path(__file__).parents[3] / "examples"
+EXAMPLES = CHECKOUT / "examples"
 FILES = {
-    "cluster": [*(PACKAGE / "plugins").glob("*/presets/*.yaml"), EXAMPLES / "cluster.yaml"],
-    "drill": [*(PACKAGE / "plugins").glob("*/drills/*/*.yaml"), EXAMPLES / "drill.yaml"],
+    "cluster": [*PACKAGE.glob("**/presets/*.yaml"), EXAMPLES / "cluster.yaml"],
+    "drill": [*PACKAGE.glob("**/drills/*/*.yaml"), EXAMPLES / "drill.yaml"],
 }
 
 

@@ -6,8 +6,8 @@ import shlex
 from pathlib import Path
 
 import pytest
-from tests.support.program import outlast_in_process as outlast
-from tests.support.usage import check_command
+from program import outlast_in_process as outlast
+from usage import check_command
 
 from outlast._internal.base.config import SYMBOLIC_TARGETS, load_cluster
 from outlast._internal.drill.faults.registry import faults

@@ -77,7 +77,9 @@ def test_the_exporter_finds_its_probes_among_the_files_of_the_project(cluster: s
     done = subprocess.run(
         [sys.executable, "-c", code], cwd=folder, capture_output=True, text=True, check=False
     )
-    assert done.stdout.strip() == str(folder / f"outlast/plugins/{cluster}/exporter.py"), done.stderr
+    assert done.stdout.strip() == str(folder / f"outlast/_internal/systems/{cluster}/exporter.py"), (
+        done.stderr
+    )
 
 
 def test_existing_passwords_are_kept_and_missing_ones_are_added() -> None:

@@ -6,6 +6,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from program import outlast_in_process
 
 from outlast._internal.assess.sources.assessed import read_assessed
@@ -23,7 +24,7 @@ from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.checkers.lab_differences import unless_lacking
 from outlast._internal.translate.evidence import ImportOptions
 
-EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
+EXAMPLE = CHECKOUT / "examples/patroni-keepalived"
 PATRONI = """\
 scope: shop
 name: db1
@@ -145,7 +146,7 @@ def test_the_rules_for_causes_see_the_settings_in_the_files():
 
 
 def test_a_debian_cluster_that_is_started_manually_does_not_start_at_boot():
-    shutil.copytree(Path(__file__).parents[2] / "support/stacks/repmgr-ssh", "prod")
+    shutil.copytree(CHECKOUT / "tests/support/stacks/repmgr-ssh", "prod")
     Path("prod/db1/etc/postgresql/15/main/start.conf").write_text("# auto\nmanual\n")
     first, second, *_ = read_stack(["prod"]).hosts
     assert (first.text(BY_HAND), second.text(BY_HAND)) == ("postgresql@15-main\n", "")

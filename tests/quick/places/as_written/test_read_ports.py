@@ -1,18 +1,18 @@
 """A read port is demanded during a fault only if the remaining members are meant to serve it."""
 
 import shutil
-from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
 import pytest
+from checkout import CHECKOUT
 
 from outlast._internal.drill.faults.losses import takes_only_its_targets
 from outlast._internal.places.as_written.production.entry import read_ports_of
 from outlast._internal.places.as_written.reading.reader import read_stack
 from outlast._internal.postgres.features.read_ports import ReadPort, state_of
 
-EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
+EXAMPLE = CHECKOUT / "examples/patroni-keepalived"
 SERVERS = [f"    server db{number} 192.0.2.1{number}:6432 check port 8008\n" for number in "123"]
 
 

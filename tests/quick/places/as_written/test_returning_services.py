@@ -1,4 +1,4 @@
-"""Which services a host owes after a boot. tests/drills/test_services.py shows it on real hosts."""
+"""Which services a host owes after a boot. tests/nightly/lab/test_services.py shows it on real hosts."""
 
 import asyncio
 from types import SimpleNamespace

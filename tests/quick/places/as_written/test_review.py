@@ -7,6 +7,7 @@ import re
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 from sound_clusters import HAPROXY, PATRONI, SECRET, write_cluster
 
 from outlast._internal.places.as_written.reading.reader import describe
@@ -15,7 +16,6 @@ from outlast._internal.results.history.review import ReviewItem
 from outlast._internal.review.files import corrected_files, review_files
 from outlast.sdk import ClusterSpec, ConfigError
 
-ROOT = Path(__file__).parents[3]
 FSYNC, TTL = 'fsync: "on"', "ttl: 30"
 
 # Files, a pattern and its replacement; then the rule, its line, and "fixed" for an error that has a correction.
@@ -67,7 +67,7 @@ def test_sound_files_have_no_error(tmp_path: Path, cluster: str) -> None:
 
 @pytest.mark.parametrize("directory", ["benchmarks/sound_cluster", "examples/imports"])
 def test_shipped_files_have_no_error(directory: str) -> None:
-    assert errors([str(ROOT / directory)]) == []
+    assert errors([str(CHECKOUT / directory)]) == []
 
 
 @pytest.mark.parametrize(

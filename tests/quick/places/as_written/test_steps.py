@@ -6,6 +6,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 
 from outlast._internal.base.config import load_cluster
 from outlast._internal.deployment.hosts import StackHost
@@ -16,7 +17,7 @@ from outlast._internal.places.as_written.steps.shell import WORK_DIRECTORY
 from outlast._internal.results.history.review import REVIEW_KEY
 from outlast.sdk import ClusterSpec
 
-EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
+EXAMPLE = CHECKOUT / "examples/patroni-keepalived"
 ON_HOSTS = re.compile(r"On ([\w, -]+), run as root: (.*)", re.DOTALL)
 YAML = "name: db1\npostgresql:\n  password: copied\n  parameters:\n    fsync: off\n"
 HAPROXY = "listen a\n\tbind :1\n\tinter 3s\n\tserver x\nlisten b\n\tbind :2\n\tinter 3s\n\tserver x\n"
@@ -138,7 +139,7 @@ def test_a_proxy_checks_its_file_before_it_is_reloaded() -> None:
 
 
 def test_a_virtual_address_that_was_not_announced_is_fixed_in_keepalived():
-    example = Path(__file__).parents[3] / "examples/patroni-keepalived"
+    example = CHECKOUT / "examples/patroni-keepalived"
     changes = changes_of(load_cluster(example), {f"{REVIEW_KEY}.virtual-ip-not-announced": "corrected"})
     assert [change.diff.count("+    higher_prio_send_advert true\n") for change in changes] == [1, 1, 1]
     assert any("systemctl reload keepalived" in step for change in changes for step in change.steps)

@@ -5,6 +5,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from checkout import CHECKOUT
 from sound_files import write
 
 from outlast._internal.base.errors import ConfigError, UnavailableError
@@ -23,8 +24,8 @@ from outlast._internal.places.as_written.sandbox.roots import tls_paths
 from outlast._internal.places.as_written.startup.start_logs import is_file_at_fault
 from outlast._internal.review.files import review_files
 
-EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
-REPMGR = Path(__file__).parents[2] / "support/stacks/repmgr-ssh"
+EXAMPLE = CHECKOUT / "examples/patroni-keepalived"
+REPMGR = CHECKOUT / "tests/support/stacks/repmgr-ssh"
 PRESET = "etc/systemd/system-preset/60-more.preset"
 PATRONI = "etc/patroni/patroni.yml"
 DEBIAN = "etc/postgresql/16/main"

@@ -1,16 +1,16 @@
 """Which clusters may use a lab again after its primary has moved."""
 
 import shutil
-from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 
 from outlast._internal.base.config import load_cluster
 from outlast._internal.places.as_written.production.symmetry import are_nodes_alike
 from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.section import facts_of
 
-FILES = Path(__file__).parents[3] / "benchmarks" / "sound_cluster"
+FILES = CHECKOUT / "benchmarks" / "sound_cluster"
 OWN_RULE = "    - host replication replicator 172.28.0.21/32 scram-sha-256\n"
 
 

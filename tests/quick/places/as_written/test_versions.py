@@ -8,6 +8,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from checkout import CHECKOUT
 from program import outlast_in_process
 from skips import cannot
 
@@ -37,7 +38,7 @@ from outlast._internal.results.report.lab_differences import lab_differences_in,
 from outlast._internal.review.files import corrected_files, review_files
 from outlast.sdk import FindingKind, ObservedSymptom, Remedy
 
-EXAMPLE = Path(__file__).parents[3] / "examples/patroni-keepalived"
+EXAMPLE = CHECKOUT / "examples/patroni-keepalived"
 HOSTS = ("db1", "db2", "db3")
 QUORUM = ("    ttl: 30\n", "    ttl: 30\n    synchronous_mode: quorum\n")
 
@@ -108,7 +109,7 @@ def test_a_malformed_or_contradictory_line_is_refused_with_its_number(line):
 
 
 def loose_files(versions):
-    shutil.copytree(Path(__file__).parents[3] / "examples/patroni", "loose")
+    shutil.copytree(CHECKOUT / "examples/patroni", "loose")
     Path("loose/versions.txt").write_text(versions)
 
 

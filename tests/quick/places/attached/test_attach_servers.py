@@ -111,7 +111,7 @@ async def test_only_what_is_revoked_counts_as_refused(servers: PlainServers, rev
     assert [(node.timeline, node.lsn is not None) for node in found.nodes] == [(1, True)] * 2
 
 
-@pytest.mark.parametrize("workload", ["append", pytest.param("bank", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("workload", ["append", "bank"])
 def test_a_load_runs_without_wal_functions_in_the_mode_of_that_moment(
     servers: PlainServers, workload: str
 ) -> None:

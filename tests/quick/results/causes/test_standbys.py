@@ -13,7 +13,7 @@ from histories import Story, refused, s, seen, steady
 from rich.console import Console
 
 from outlast._internal.assess.experiment import Experiment
-from outlast._internal.assess.outcome import _sighting
+from outlast._internal.assess.outcome import _occurrence
 from outlast._internal.base.config import load_cluster, load_drill
 from outlast._internal.drill.run.cause_rules import diagnostician_for
 from outlast._internal.drill.run.conclude import RunResult, RunStart, judge_and_store
@@ -126,6 +126,6 @@ def test_the_finding_of_an_assessment_gives_the_reasons(tmp_path: Path) -> None:
     report = cast("dict[str, Any]", result.report().to_document())
     drill = load_drill("primary-power-off")
     experiment = Experiment(FailureMode(drill=drill), load_cluster("patroni"), drill, 10, 10)
-    cause = _sighting(FindingKind.NO_FAILOVER, report["checks"][0], report, experiment).cause
+    cause = _occurrence(FindingKind.NO_FAILOVER, report["checks"][0], report, experiment).cause
     assert cause.startswith("No standby could take over from n1")
     assert cause.count("was not promoted, because it is tagged nofailover") == 2

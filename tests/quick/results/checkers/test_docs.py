@@ -1,14 +1,15 @@
 """The manual names every model, isolation level and history format."""
 
 import re
-from pathlib import Path
+
+from checkout import CHECKOUT
 
 from outlast._internal.results.checkers.judge import MODELS
 from outlast._internal.results.checkers.transactions.consistency import LEVELS, PROSCRIBED
 from outlast._internal.results.checkers.transactions.glossary import meaning
 from outlast._internal.results.history.formats import FORMATS
 
-DOCS = Path(__file__).parents[3] / "docs"
+DOCS = CHECKOUT / "docs"
 
 
 def words_of(page):

@@ -8,6 +8,7 @@ from dataclasses import fields
 from pathlib import Path
 
 from assessments import failing_assessment
+from checkout import CHECKOUT
 from histories import fault, ops, steady
 
 from outlast._internal.assess import report as assessment
@@ -19,7 +20,7 @@ from outlast._internal.results.history.store import RunDocument
 from outlast._internal.results.report.findings import finding_document
 from outlast._internal.results.report.run_report import run_report
 
-PAGE = (Path(__file__).parents[3] / "docs/reference/json.md").read_text(encoding="utf-8")
+PAGE = (CHECKOUT / "docs/reference/json.md").read_text(encoding="utf-8")
 NAMED = set(re.findall(r"[`\"](\w+)[`\"]", PAGE))
 
 

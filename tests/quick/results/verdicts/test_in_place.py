@@ -8,6 +8,7 @@ from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
 import pytest
+from checkout import CHECKOUT
 from program import outlast_in_process
 from sound_files import write
 
@@ -107,7 +108,7 @@ def test_a_failover_or_a_new_copy_is_not_a_change_of_configuration(path, text, d
 @pytest.mark.parametrize(("version", "by_comment"), [("3.0.2", False), ("3.0.2", True), ("3.0.3", False)])
 def test_ignoring_the_leader_key_rule_does_not_allow_rebuilds(tmp_path, version, by_comment):
     rule = "patroni-overwrites-leader-key"
-    hosts = shutil.copytree(Path(__file__).parents[3] / "examples/patroni-keepalived", tmp_path / "hosts")
+    hosts = shutil.copytree(CHECKOUT / "examples/patroni-keepalived", tmp_path / "hosts")
     write(hosts, {"versions.txt": "".join(f"db{number} patroni: patroni {version}\n" for number in "123")})
     if by_comment:
         for file in hosts.glob("*/etc/patroni/patroni.yml"):
@@ -148,7 +149,7 @@ async def test_without_the_hosts_files_each_patroni_must_report_a_safe_version(
     ("host", "warns"), [("192.0.2.99", True), ("192.0.2.100", False), ("192.0.2.12", False)]
 )
 def test_a_client_address_that_no_host_has_gets_a_warning(host, warns):
-    hosts = Path(__file__).parents[3] / "examples/patroni-keepalived"
+    hosts = CHECKOUT / "examples/patroni-keepalived"
     attached = SimpleNamespace(name="staging", clients=f"host={host} port=5000")
     spec = _as_deployed(hosts, attached, SimpleNamespace(ignore=[]))
     assert bool(reading._entry_warnings(attached, spec)) is warns

@@ -146,15 +146,10 @@ def forgets_offsets(
     ("anomaly", "owner", "name", "bug"),
     [
         ("torn", Transactions, "_end", aborts_one_partition),
-        *(
-            pytest.param(*case, marks=pytest.mark.slow)
-            for case in (
-                ("aborted-read", TransactionIndex, "aborted_at", lambda *_: None),
-                ("aborted-read", TransactionIndex, "decided_end", lambda _, end: end),
-                ("not-copied", Transactions, "_end", commits_offsets_anyway),
-                ("copied-twice", Transactions, "_end", forgets_offsets),
-            )
-        ),
+        ("aborted-read", TransactionIndex, "aborted_at", lambda *_: None),
+        ("aborted-read", TransactionIndex, "decided_end", lambda _, end: end),
+        ("not-copied", Transactions, "_end", commits_offsets_anyway),
+        ("copied-twice", Transactions, "_end", forgets_offsets),
     ],
 )
 def test_a_planted_bug_is_found(

@@ -1,6 +1,6 @@
 """Advice for a user's program that failed in a drill: for each cause, the driver and pool settings that fix it.
 
-tests/drills/test_advice.py pastes each piece of code below into a failing program, which must then pass.
+tests/nightly/assess/test_advice.py pastes each piece of code below into a failing program, which must then pass.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Rules for files that their program rejects or misreads because of their encoding or line endings.
 
-tests/contract/programs/test_encodings.py checks the confirmed entries of ``_READERS`` against the real programs.
+tests/nightly/deployment/test_encodings.py checks the confirmed entries of ``_READERS`` against the real programs.
 """
 
 from __future__ import annotations

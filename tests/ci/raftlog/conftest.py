@@ -1,0 +1,3 @@
+"""A cluster of three real processes on loopback, and the kafkajs client."""
+
+from raftlog_fixtures import cluster, kafkajs  # noqa: F401
