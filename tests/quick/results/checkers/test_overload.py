@@ -15,7 +15,13 @@ from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.checkers.durability.lost_writes import LostWrites
 from outlast._internal.results.checkers.durability.replicas_equal import ReplicasEqual
 from outlast._internal.results.checkers.durability.split_brain import SplitBrain
-from outlast._internal.results.checkers.overload import AsPlanned, figures, invalidate_if_overloaded, too_busy
+from outlast._internal.results.checkers.overload import (
+    AsPlanned,
+    figures,
+    invalidate_if_overloaded,
+    invalidate_if_unobserved,
+    too_busy,
+)
 from outlast._internal.results.history.history import FaultRecord, History, NodeObservation
 from outlast._internal.results.history.lateness import Lateness
 from outlast._internal.results.history.op import UNSENT, Outcome
@@ -52,6 +58,28 @@ def test_an_outage_over_its_limit_on_a_busy_machine_is_invalid_with_the_figures(
         "this machine was too busy (CPU pressure 90%, limit 50%): 6.0 s of downtime"
     )
     assert (late.value, late.limit) == (found.value, found.limit)
+
+
+@pytest.mark.parametrize(
+    ("stalls", "verdict"),
+    [
+        ({}, "pass"),
+        ({3: 0.75}, "pass"),
+        ({3: 1.5}, "invalid"),
+        ({2: 0.75, 3: 0.75}, "invalid"),
+        ({3: 0.75, 19: 0.75}, "pass"),
+    ],
+)
+def test_downtime_passes_only_if_the_stalls_of_the_load_cannot_have_hidden_too_much(stalls, verdict):
+    lateness = replace(QUIET, stalls=tuple((s(at), length_s) for at, length_s in stalls.items()))
+    assert invalidate_if_unobserved(Outage(limit=7).check(OUT, 0), lateness).verdict == verdict
+
+
+@pytest.mark.parametrize(("limit_s", "verdict"), [(5.5, "invalid"), (5, "fail")])
+def test_a_short_stall_of_the_load_excuses_only_its_own_length(limit_s, verdict):
+    stalls = ((s(9), 0.75),)
+    lateness = replace(watched(0.45), lags=stalls, stalls=stalls)
+    assert judged(Outage(limit=limit_s).check(OUT, 0), lateness).verdict == verdict
 
 
 def test_a_machine_that_was_busy_at_another_time_excuses_no_outage() -> None:

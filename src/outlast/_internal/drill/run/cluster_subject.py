@@ -196,7 +196,9 @@ class ClusterSubject(Subject):
             faults=await self._with_left_down(record.faults),
             observations=tuple(self.observer.observations),
             routed=tuple(self.load.routed),
-            lateness=replace(lateness, lags=tuple(sorted(lateness.lags + record.stalls))),
+            lateness=replace(
+                lateness, lags=tuple(sorted(lateness.lags + record.stalls)), stalls=record.stalls
+            ),
             probes=self.load.probes,
             programs=tuple(self.load.programs.values()),
             features=self._features,

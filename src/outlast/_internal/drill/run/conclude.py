@@ -54,7 +54,11 @@ from outlast._internal.results.checkers.lab_differences import (
     unless_lacking,
     unless_replaced,
 )
-from outlast._internal.results.checkers.overload import AsPlanned, invalidate_if_overloaded
+from outlast._internal.results.checkers.overload import (
+    AsPlanned,
+    invalidate_if_overloaded,
+    invalidate_if_unobserved,
+)
 from outlast._internal.results.checkers.own_failure import SUPERVISION, after_own_failure, noting_own_failure
 from outlast._internal.results.history.changes import read_changes
 from outlast._internal.results.history.connections import read_attempts
@@ -314,7 +318,7 @@ def _in_context(findings: Sequence[Finding], history: History, document: RunDocu
     - This machine was overloaded. A finding whose cause is marked ``permanent`` keeps its verdict, because it would
       occur on an idle machine too.
     - The lab lacks or replaces a part of the user's setup.
-    - One of Outlast's own workers, probes or observers failed.
+    - One of Outlast's own workers, probes or observers failed or stalled.
 
     If the machine was too slow to run the drill as planned, an extra finding reports that.
     """
@@ -332,6 +336,7 @@ def _in_context(findings: Sequence[Finding], history: History, document: RunDocu
         )
         for each in explained_consistently(diagnostician, findings, history)
     ]
+    judged = [invalidate_if_unobserved(each, history.lateness) for each in judged]
     judged = [unless_lacking(each, document.cluster, document.notes.get(LAB_GAP)) for each in judged]
     judged = [unless_replaced(each, document.cluster) for each in judged]
     if own_failure := document.notes.get(SUPERVISION):

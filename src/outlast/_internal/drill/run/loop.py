@@ -32,7 +32,7 @@ from outlast._internal.drill.run.conclude import More, RunRecord, RunResult
 from outlast._internal.drill.run.own_logs import store_own_logs
 from outlast._internal.lab.interfaces.base import Progress
 from outlast._internal.lab.interfaces.kept_probes import keeping_probes
-from outlast._internal.lab.interfaces.supervisor import OwnFailureError, RunSupervisor
+from outlast._internal.lab.interfaces.supervisor import TICK_S, OwnFailureError, RunSupervisor
 from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.history.history import FaultRecord
 from outlast._internal.results.history.store import RECORDINGS
@@ -225,5 +225,6 @@ def _supervised(record: RunRecord, supervisor: RunSupervisor, subject: Subject) 
     supervisor.require_load_at(fault.started_ns for fault in record.faults)
     if supervisor.failure:
         store_own_logs(supervisor, subject.folder, subject.secrets())
-    stalls = tuple((stall.end_ns, stall.length_s) for stall in supervisor.stalls)
+    # On average, a stall begins half a tick before it is seen, and ends half a tick after it was last seen.
+    stalls = tuple((stall.end_ns, stall.length_s + TICK_S) for stall in supervisor.stalls)
     return replace(record, own_failure=supervisor.failure, stalls=stalls)

@@ -32,8 +32,9 @@ from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.results.history.heartbeat import CRASHED, FINISHED, read_heartbeats, stopping_workers
 
 TICK_S: Final = 0.25
-STALL_S_MIN: Final = 1.0
-"""The shortest delay of a heartbeat that counts as a stall."""
+"""How often the parts are checked. A loop has stalled if the same heartbeat is overdue at two ticks."""
+INJECTION_STALL_S_MIN: Final = 1.0
+"""The shortest stall that makes a run invalid if a fault is injected during it."""
 HEARTBEAT_TIMEOUT_S: Final = 5.0
 """The length of a stall at which a worker's loop has failed."""
 PROGRESS_TIMEOUT_S: Final = 30.0
@@ -134,7 +135,7 @@ class RunSupervisor:
         """Record a failure if a loop was stalled when a fault was injected, because no write was then at risk."""
         for at_ns in injections_ns:
             for stall in self._unmerged_stalls:
-                if stall.start_ns <= at_ns <= stall.end_ns:
+                if stall.length_s >= INJECTION_STALL_S_MIN and stall.start_ns <= at_ns <= stall.end_ns:
                     self.fail(stall.name, f"stalled for {stall.length_s:.1f} s while a fault was injected")
 
     def add_task(self, task: asyncio.Task[None], progress: _TaskProgress | None) -> None:
@@ -166,14 +167,13 @@ class RunSupervisor:
             return
         delay.end_ns = tick_ns
         delay.length_s += TICK_S
-        if delay.length_s >= STALL_S_MIN:
-            self._record_stall(delay)
+        self._record_stall(delay)
         if delay.length_s >= HEARTBEAT_TIMEOUT_S:
             self.fail(name, f"stalled for {delay.length_s:.0f} s")
 
     def _record_stall(self, stall: Stall) -> None:
         """Record one more tick of a stall. A tick counts once, however many loops are stalled in it."""
-        if stall not in self._unmerged_stalls:
+        if stall.length_s == TICK_S:
             self._unmerged_stalls.append(stall)
         if not self.stalls or self.stalls[-1].end_ns < stall.start_ns:
             self.stalls.append(replace(stall))

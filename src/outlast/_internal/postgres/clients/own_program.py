@@ -26,7 +26,7 @@ from urllib.parse import quote, urlencode
 from psycopg import pq
 from psycopg.conninfo import conninfo_to_dict
 
-from outlast._internal.base.clock import now_ns
+from outlast._internal.base.clock import deadline_ns, now_ns
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.secrets import redacted_log, secrets_of_program
 from outlast._internal.drill.workloads import WORKLOADS
@@ -150,6 +150,7 @@ class ProgramWorker:
                         f"the program exited with code {code}: {last}",
                     )
                 self._log(f"outlast: starting it again after exit code {code}")
+                self._heartbeat.beat(deadline_ns(AGAIN_S))
                 time.sleep(AGAIN_S)
             is_supervised = self.label or self.restarts
             good = code == 0 or (

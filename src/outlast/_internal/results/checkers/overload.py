@@ -135,10 +135,17 @@ def invalidate_if_overloaded(
     # outage look like overload.
     margin_ns = 2 * PAD_NS if finding.name == "outage" else 0
     reason = too_busy(lateness, faults, since_ns, until_ns, margin_ns)
+    ignores_pressure = not reason or is_starved(faults, since_ns, until_ns)
+    if (
+        not reason
+        and finding.verdict is Verdict.FAIL
+        and (stalled_s := lateness.stalled_s(since_ns, until_ns))
+    ):
+        reason = _stall_reason(stalled_s)
     if not reason:
         return finding
     if finding.verdict is Verdict.FAIL:
-        overload = Overload(lateness, since_ns, until_ns, is_starved(faults, since_ns, until_ns))
+        overload = Overload(lateness, since_ns, until_ns, ignores_pressure)
         unsent = 0.0 if history is None else unsent_share(history)
         why = unexplained(finding, overload, history, unsent, model_s)
         why = why or _late_before_healing(finding, overload, faults, start_ns)
@@ -149,6 +156,27 @@ def invalidate_if_overloaded(
     return replace(
         finding, verdict=Verdict.INVALID, summary=f"{reason}: {finding.summary}", obstacle="overload"
     )
+
+
+def invalidate_if_unobserved(finding: Finding, lateness: Lateness | None) -> Finding:
+    """Turn a downtime that passed into ``invalid`` if the workers' stalls can have hidden enough to exceed its limit.
+
+    Downtime counts only from when a client tries to write, so a stalled worker misses the start of an outage.
+    """
+    if lateness is None or finding.verdict is not Verdict.PASS or finding.margin is None:
+        return finding
+    if finding.name != "outage" or not isinstance(finding.limit, int | float):
+        return finding
+    limit_ns = int(finding.limit * NS_PER_S)
+    hidden_s = max((lateness.stalled_s(at_ns, at_ns + limit_ns) for at_ns, _ in lateness.stalls), default=0.0)
+    if hidden_s <= max(finding.margin, 0.0):
+        return finding
+    summary = f"{_stall_reason(hidden_s)}, so the limit may have been exceeded unobserved: {finding.summary}"
+    return replace(finding, verdict=Verdict.INVALID, summary=summary, obstacle="overload")
+
+
+def _stall_reason(stalled_s: float) -> str:
+    return f"{TOO_BUSY} (Outlast's load stalled for {stalled_s:.1f} s)"
 
 
 def _late_before_healing(

@@ -25,12 +25,22 @@ class Lateness:
         fault_late_s: The longest time by which a fault was injected later than planned. Faults that had to wait for a
             target do not count.
         look_s: The longest time that a server took to answer a probe.
+        stalls: Those of ``lags`` in which a load worker or its probe did not run, and so measured nothing.
     """
 
     samples: tuple[tuple[int, float, float], ...] = ()
     lags: tuple[tuple[int, float], ...] = ()
     fault_late_s: float = 0.0
     look_s: float = 0.0
+    stalls: tuple[tuple[int, float], ...] = ()
+
+    def stalled_s(self, start_ns: int, end_ns: int) -> float:
+        """Return the total length of the workers' stalls that overlap a period."""
+        return sum(
+            length_s
+            for at_ns, length_s in self.stalls
+            if start_ns <= at_ns and at_ns - length_s * NS_PER_S <= end_ns
+        )
 
     def shares(self, start_ns: int, end_ns: int) -> tuple[float, float]:
         """Return CPU pressure and steal time between two times, each as a fraction from 0 to 1.
