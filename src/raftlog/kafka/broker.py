@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import copy
 
+from raftlog._compat.broker import Produced, ReleasedBroker, Results  # noqa: F401 - released here
 from raftlog.kafka.backpressure import Backpressure
 from raftlog.kafka.fetches import FetchService
 from raftlog.kafka.group_service import GroupService
@@ -16,7 +17,7 @@ from raftlog.node.ready_loop import ask
 from raftlog.store.commands import Outcome
 
 
-class KafkaBroker:
+class KafkaBroker(ReleasedBroker):
     """A node as seen by the Kafka clients of one listener.
 
     A node can have a second listener, which advertises other addresses. ``published()`` returns the broker for it.

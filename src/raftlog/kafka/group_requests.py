@@ -200,7 +200,7 @@ async def offset_commit(broker: KafkaBroker, request: Any, types: ModuleType) ->
     if len(request.group_id) > NAME_MAX:
         error = "INVALID_GROUP_ID"
     elif offsets or "OFFSET_METADATA_TOO_LARGE" in errors.values():
-        error = await broker.groups.commit(request.group_id, sender, offsets)
+        error = await broker.groups.commit_offsets(request.group_id, sender, offsets)
     instead = {
         "": error,
         "OFFSET_METADATA_TOO_LARGE": error or "OFFSET_METADATA_TOO_LARGE",

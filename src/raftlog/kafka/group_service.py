@@ -10,6 +10,7 @@ import asyncio
 import time
 from typing import Final
 
+from raftlog._compat.group_service import ReleasedGroupService
 from raftlog.config import GroupSettings
 from raftlog.groups.coordinator import Coordinator, GroupView
 from raftlog.groups.events import Answer, Event, Heartbeat, Join, Reply, Sync
@@ -29,7 +30,7 @@ Until they are removed, they are listed as empty.
 """
 
 
-class GroupService:
+class GroupService(ReleasedGroupService):
     """Handles the requests of all consumer groups while this node is the leader."""
 
     def __init__(self, ready_loop: ReadyLoop, settings: GroupSettings) -> None:
@@ -152,7 +153,9 @@ class GroupService:
             coordinator.gone(group, ticket, self._now())
             raise
 
-    async def commit(self, group: str, sender: Heartbeat, offsets: dict[tuple[str, int], Committed]) -> str:
+    async def commit_offsets(
+        self, group: str, sender: Heartbeat, offsets: dict[tuple[str, int], Committed]
+    ) -> str:
         """Commit offsets. Return the error, or "" for none.
 
         A sender without a group generation is either an admin client or a consumer that assigns partitions to

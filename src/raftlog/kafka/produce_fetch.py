@@ -128,7 +128,27 @@ def _text(text: bytes) -> bytes:
     return _I16.pack(len(text)) + text
 
 
-def write_produce(version: int, results: list[Produced]) -> bytes:
+def write_produce(
+    version: int,
+    results: Sequence[Produced | tuple[PartitionData, int, int]],
+    messages: dict[int, str] | None = None,
+) -> bytes:
+    """Call ``encode_produce`` for users of earlier releases.
+
+    Args:
+        results: Each is a ``Produced``, or a batch with its error code and base offset.
+        messages: The reasons for rejections, by position in ``results``.
+    """
+    complete = []
+    for position, result in enumerate(results):
+        if not isinstance(result, Produced):
+            asked, error, offset = result
+            result = Produced(asked, error, offset, start=-1 if error else 0)
+        complete.append(result._replace(message=(messages or {}).get(position, result.message)))
+    return encode_produce(version, complete)
+
+
+def encode_produce(version: int, results: list[Produced]) -> bytes:
     """Encode a Produce response, in which each topic appears once."""
     by_topic: dict[bytes, list[Produced]] = {}
     for result in results:

@@ -14,8 +14,9 @@ import struct
 from functools import lru_cache
 from typing import Final
 
+from raftlog._compat.produce_run import ReleasedProduceRun
 from raftlog.kafka.errors import code
-from raftlog.kafka.produce_fetch import PRODUCE_VERSION_MIN, PartitionData, Produced, write_produce
+from raftlog.kafka.produce_fetch import PRODUCE_VERSION_MIN, PartitionData, Produced, encode_produce
 from raftlog.store import commands
 from raftlog.store.commands import Outcome
 from raftlog.store.produced_batches import ordinary
@@ -54,7 +55,7 @@ def read_run(version: int, request: bytes, at: int) -> ProduceRun | None:
     )
 
 
-class ProduceRun:
+class ProduceRun(ReleasedProduceRun):
     """Consecutive Produce requests for the same partition, which are appended to the log as one entry.
 
     Args:
@@ -73,7 +74,9 @@ class ProduceRun:
         """For each request: its correlation id, and the number of records in the requests before it."""
         self._batches: list[bytes | bytearray] = [first.records]
 
-    def extend(self, stream: bytearray, records: int, requests_max: int, bytes_max: int) -> tuple[int, int]:
+    def take_requests(
+        self, stream: bytearray, records: int, requests_max: int, bytes_max: int
+    ) -> tuple[int, int]:
         """Take further Produce requests from the front of ``stream``, as long as they resemble the first request.
 
         They may differ from it only in their correlation id and their batch.
@@ -117,7 +120,7 @@ class ProduceRun:
             return commands.append(*self.first)
         return commands.append_many(self.first.topic, self.first.partition, self._batches)
 
-    def responses(self, outcome: Outcome, start: int) -> bytes:
+    def encode_responses(self, outcome: Outcome, start: int) -> bytes:
         """Return the length-prefixed responses to all these requests. ``start`` is the log start offset."""
         error = code(outcome.error)
         length, before, after = _response(self.version, self.first.topic, self.first.partition, error, start)
@@ -136,6 +139,6 @@ def _response(
 
     These are the length prefix, the body before the base offset, and the body after it.
     """
-    body = write_produce(version, [Produced(PartitionData(topic, partition, b""), error, -1, start)])
+    body = encode_produce(version, [Produced(PartitionData(topic, partition, b""), error, -1, start)])
     at = _OFFSET_IN_RESPONSE + len(topic)
     return (4 + len(body)).to_bytes(4), body[:at], body[at + 8 :]

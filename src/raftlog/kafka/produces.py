@@ -85,7 +85,7 @@ class ProduceService:
         if producer in partition.transactions.open:
             return None
         if stream and producer < 0 and self._node.version.allows(Version.RUNS):
-            records, size = run.extend(stream, records, requests_max, bytes_max)
+            records, size = run.take_requests(stream, records, requests_max, bytes_max)
         self.traffic.produced += records
         self.traffic.produced_bytes += size
         return shard, partition

@@ -274,7 +274,7 @@ class ClientConnection(asyncio.Protocol):
         slot, (shard, partition) = self._slot(len(run.requests)), place
 
         def answer(outcome: Outcome = UNKNOWN) -> None:
-            self._send(slot, run.responses(outcome, partition.start))
+            self._send(slot, run.encode_responses(outcome, partition.start))
 
         slot.deadline, slot.late = time.monotonic() + produces.timeout_s(run.timeout_ms), answer
         shard.ready_loop.propose(produces.in_sequence(partition, run.first, run.command()), answer)
@@ -288,7 +288,7 @@ class ClientConnection(asyncio.Protocol):
         slot.deadline = time.monotonic() + produces.timeout_s(produce.timeout_ms)
 
         def done(results: list[produce_fetch.Produced]) -> None:
-            self.fill(slot, head + produce_fetch.write_produce(version, results))
+            self.fill(slot, head + produce_fetch.encode_produce(version, results))
 
         self._proposing, slot.late = produces.produce(self.user, produce, done)
 

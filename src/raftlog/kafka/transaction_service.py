@@ -54,7 +54,7 @@ def now_ms() -> int:
 class TransactionService:
     """Coordinates all transactions while this node leads."""
 
-    def __init__(self, node: Node, leadership: LeaderWatch) -> None:
+    def __init__(self, node: Node, leadership: LeaderWatch | None = None) -> None:
         self.settings = node.config.transactions
         self.unavailable = (
             "raftlog supports transactions only with shards = 1" if len(node.shards) > 1 else ""
@@ -68,7 +68,8 @@ class TransactionService:
         """The open connections of each listener."""
         self.retired: set[Origin] = set()
         """The connections that this node began to close when it last became the coordinator."""
-        self._node, self._leadership = node, leadership
+        self._node = node
+        self._leadership = leadership or LeaderWatch(node.controller.ready_loop, node.config)
         self._ready_loop, self._machine = node.controller.ready_loop, node.controller.machine
         self._next_expiry = 0.0
         self._term = self._ending = 0

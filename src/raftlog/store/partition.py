@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+from raftlog._compat.store import ReleasedPartition
 from raftlog.disk import start_writeback, storage_error
 from raftlog.errors import CorruptError
 from raftlog.store import record_batch
@@ -70,7 +71,7 @@ class BatchPlace(NamedTuple):
     size: int
 
 
-class Partition:
+class Partition(ReleasedPartition):
     """The messages of one partition.
 
     Args:

@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
+from raftlog._compat.store import ReleasedStateMachine
 from raftlog.core.config_change import ConfigChange, Op
 from raftlog.core.types import Entry
 from raftlog.errors import ProtocolError
@@ -47,7 +48,7 @@ VALUE_MAX: Final = 64 << 10
 _APPENDS: Final = (int(CommandCode.APPEND), int(CommandCode.APPEND_MANY))
 
 
-class StateMachine:
+class StateMachine(ReleasedStateMachine):
     """The replicated state of one shard. Every shard knows all topics, but stores only its own partitions.
 
     Args:
@@ -56,6 +57,8 @@ class StateMachine:
         shard: This shard's number.
         shards: The number of shards.
     """
+
+    _all_partitions_max = ALL_PARTITIONS_MAX
 
     def __init__(self, folder: Path, files_open_max: int = 256, shard: int = 0, shards: int = 1) -> None:
         self.folder, self.shard, self.shards = folder, shard, shards

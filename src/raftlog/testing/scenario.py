@@ -1,6 +1,7 @@
 """An alias of ``raftlog.scenario``, kept because this import path was released."""
 
 from raftlog.scenario import (
+    KIND_NAMES,
     ScenarioCluster,
     ScenarioCommand,
     describe_entry,
@@ -10,6 +11,7 @@ from raftlog.scenario import (
 )
 
 __all__ = [
+    "KIND_NAMES",
     "ScenarioCluster",
     "ScenarioCommand",
     "describe_entry",
