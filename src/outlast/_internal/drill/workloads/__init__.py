@@ -5,6 +5,7 @@ from typing import Any
 from outlast._internal.base.registry import Registry, missing_members
 from outlast._internal.drill.workloads.base import Invocation, Options, OwnProgram, Workload, as_workload
 from outlast._internal.drill.workloads.config import WorkerConfig, split
+from outlast._internal.drill.workloads.sql_defaults import declares
 
 __all__ = ["WORKLOADS", "Invocation", "Options", "WorkerConfig", "Workload", "split"]
 
@@ -16,7 +17,7 @@ class _Workloads(Registry[Workload]):
     def _defect(self, name: str, part: Any) -> str | None:
         is_workload = isinstance(part, Workload)
         # Workloads written for release 0.3 have no base class.
-        if not is_workload and not hasattr(part, "statement"):
+        if not is_workload and not declares(part, "statement"):
             return "is not a Workload"
         missing = (
             missing_members(part, Workload)
@@ -26,7 +27,7 @@ class _Workloads(Registry[Workload]):
         has_generator = getattr(type(part), "generator", Workload.generator) is not Workload.generator
         if not has_generator and not isinstance(part, OwnProgram):
             missing.append("generator")
-        if is_workload and type(part).worker is Workload.worker and not hasattr(part, "statement"):
+        if is_workload and type(part).worker is Workload.worker and not declares(part, "statement"):
             return "has no worker method: subclass SqlWorkload or RoutedWorkload"
         return f"is missing {', '.join(missing)}" if missing else super()._defect(name, part)
 

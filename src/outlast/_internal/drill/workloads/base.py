@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, Protocol, ca
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.drill.workloads.parameters import Parameter, parse_all, untyped
+from outlast._internal.drill.workloads.sql_defaults import SqlDefaults, declares
 from outlast._internal.results.history.op import Outcome
 
 if TYPE_CHECKING:
@@ -172,7 +173,7 @@ class Companion(NamedTuple):
     stop: Callable[[], Awaitable[None]]
 
 
-class Workload:
+class Workload(SqlDefaults):
     """A kind of workload: its setup, its operations, its clients, its final read and its checks.
 
     A workload is stateless, because each worker process looks it up again by name. Most workloads extend
@@ -331,7 +332,7 @@ def as_workload(part: Any) -> Workload:
 
     The adapter is loaded by name, because that interface assumed SQL, which this layer does not know.
     """
-    if getattr(type(part), "worker", Workload.worker) is Workload.worker and hasattr(part, "statement"):
+    if getattr(type(part), "worker", Workload.worker) is Workload.worker and declares(part, "statement"):
         part = import_module("outlast._internal.compat.workloads").adapted_workload(part)
     return cast("Workload", part)
 

@@ -19,8 +19,6 @@ from outlast._internal.lab.interfaces.defaults import RenderedSettings
 class Service(MayBeUnavailable[ClusterSpec], ABC):
     """A kind of service, such as HAProxy. An instance is stateless and serves every cluster.
 
-    ``unavailable_reason`` returns why the service cannot run with a given cluster.
-
     Attributes:
         kind: The service's ``kind`` in a cluster file.
         role: The role that ``outlast status`` shows for the service.
@@ -55,6 +53,10 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
     monitors: bool = False
     builds: tuple[str, ...] = ()
     examinations: Mapping[str, Examination] = {}
+
+    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
+        """Return why the service cannot run with this cluster on this machine, or None if it can."""
+        return None
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return why the service does not support the cluster's settings, or None if it does."""
