@@ -17,7 +17,7 @@ from benchmarks.plain_compose import Project, with_ports
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.config import ClusterSpec, load_cluster
 from outlast._internal.lab.hosts.runtimes import DOCKER
-from outlast._internal.monitoring.compose_export.project import compose_project
+from outlast._internal.monitoring.compose_export.project import project_of
 
 ROUNDS = 3
 PEER = "docker compose"
@@ -48,7 +48,7 @@ def cases(rounds: int = ROUNDS) -> list[Case]:
 
 
 def _project(folder: Path, spec: ClusterSpec) -> Project:
-    for name, text in compose_project(spec).items():
+    for name, text in project_of(spec, Path()).files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)
     folder.chmod(0o755)

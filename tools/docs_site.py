@@ -19,7 +19,6 @@ from outlast._internal.base.config import drill_suites, load_drill
 from outlast._internal.base.config.limits import LIMITS
 from outlast._internal.base.config.settings import settings
 from outlast._internal.drill.faults.registry import faults
-from outlast._internal.drill.run.checks import CHECKS
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.experiments.suites.suite import load_suite, suite_names
 from outlast._internal.frontends.cli.command_table import GROUPS
@@ -27,6 +26,7 @@ from outlast._internal.frontends.cli.examples import EXAMPLES
 from outlast._internal.frontends.cli.main import outlast_command
 from outlast._internal.frontends.cli.tools.descriptions import describe_rule
 from outlast._internal.frontends.cli.tools.schemas import schema
+from outlast._internal.results.checkers.definition import CHECKS
 from outlast._internal.results.checkers.transactions.consistency import LEVELS, PROSCRIBED
 from outlast._internal.results.checkers.transactions.glossary import ANOMALIES
 from outlast._internal.review.catalog import all_rules
@@ -130,7 +130,7 @@ def checks() -> str:
             limit.direction,
             limit.default,
             limit.about,
-            ", ".join(c.name for c in CHECKS if c.limit == limit.name),
+            ", ".join(check.name for check in CHECKS.values() if check.key == limit.name),
         )
         for limit in LIMITS.values()
     ]

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from outlast._internal.base.config import DrillSpec
 from outlast._internal.base.errors import ConfigError
@@ -223,10 +222,3 @@ def _superseded(terms: Terms) -> dict[str, str]:
 def _shares_history(workload: str) -> bool:
     """Return whether a workload can be combined with others, because its checkers read only its own operations."""
     return all(DECLARED[name].own_ops for name in WORKLOADS[workload].checkers)
-
-
-def __getattr__(name: str) -> Any:
-    """Provide ``CHECKS`` for backward compatibility. It lists the name and the limit of each check."""
-    if name != "CHECKS":
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return tuple(SimpleNamespace(name=check.name, limit=check.key) for check in DECLARED.values())

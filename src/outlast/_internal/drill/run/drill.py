@@ -27,7 +27,7 @@ from outlast._internal.drill.run.process_watch import ProcessWatch
 from outlast._internal.drill.run.recovery_watch import RecoveryWatch
 from outlast._internal.drill.run.request import RunRequest
 from outlast._internal.drill.run.resource_watch import ResourceWatch
-from outlast._internal.drill.run.unaided import PAST_LIMIT_S, POLL_S, ClientRecovery
+from outlast._internal.drill.run.unaided import ClientRecovery
 from outlast._internal.drill.workloads.programs import ProgramNotStartedError
 from outlast._internal.lab.clusters.observation import Observer
 from outlast._internal.lab.interfaces.base import Cluster, OperatedByHand
@@ -73,9 +73,6 @@ async def run_drill(
 
 
 STEP_DOWN_NS: Final = NS_PER_S
-OUTLAST_S: Final = PAST_LIMIT_S
-"""How long the workload waits for an outage to end after the outage has exceeded its limit."""
-ACK_POLL_S: Final = POLL_S
 
 
 async def outlast_outage(

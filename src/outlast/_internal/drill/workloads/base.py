@@ -84,10 +84,6 @@ class Invocation(NamedTuple):
     txn: Txn | None = None
 
 
-Call = Invocation
-"""An alias of ``Invocation``, kept because earlier releases exported this name."""
-
-
 def numbered_invocations(process: int) -> Iterator[Invocation]:
     """Yield operations forever, each with the process's next unique number as its value and only parameter."""
     new = tuple.__new__  # faster than Invocation(), which makes a Python-level call for every op

@@ -5,7 +5,7 @@ Each is registered under the name ``WORKLOAD/PROTOCOL``, because one workload ca
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Final
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.registry import Registry
@@ -40,11 +40,3 @@ def client_for(config: WorkerConfig, number: int) -> ProtocolClient:
         return factory.make(config, number)
     except ValueError as error:
         raise ConfigError(str(error), key="dsn") from error
-
-
-def __getattr__(name: str) -> Any:
-    """Provide ``CLIENTS`` and ``READERS`` for code written for release 0.3. Both are keyed by (workload, protocol)."""
-    if name not in ("CLIENTS", "READERS"):
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    member = "make" if name == "CLIENTS" else "read"
-    return {pair: part for pair, factory in spoken().items() if (part := getattr(factory, member))}

@@ -11,13 +11,9 @@ from outlast._internal.frontends.api.factory import attached, cluster
 from outlast._internal.frontends.api.lab_cluster import Injected, OwnCluster
 from outlast._internal.frontends.api.recording import Recorded, Recording
 
-FoundCluster = DsnCluster
-"""An alias of ``DsnCluster``, kept for compatibility with earlier releases."""
-
 __all__ = [
     "Cluster",
     "DsnCluster",
-    "FoundCluster",
     "Injected",
     "Limits",
     "OwnCluster",

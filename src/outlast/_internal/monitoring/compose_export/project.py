@@ -65,11 +65,6 @@ class ExportedProject:
     not_exported: dict[str, str]
 
 
-def compose_project(spec: ClusterSpec) -> dict[str, str]:
-    """Return a project's files by name, with new passwords. Raises UnavailableError for an unsupported cluster."""
-    return project_of(spec, Path()).files
-
-
 def project_of(spec: ClusterSpec, folder: Path) -> ExportedProject:
     """Return the project to write to ``folder``. Raises UnavailableError for an unsupported cluster."""
     kind: object = SYSTEMS.get(spec.system)

@@ -56,7 +56,3 @@ async def one_row(
     if len(answer) != 1:
         raise HostError(f"{node}: {query!r} returned {len(answer)} rows")
     return answer[0]
-
-
-one = one_row
-"""The former name of ``one_row``. It is kept because earlier releases exported it."""

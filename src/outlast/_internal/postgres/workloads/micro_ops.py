@@ -11,7 +11,7 @@ detect. The keys of the reads stay in random order.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from random import Random
 from typing import Final
 
@@ -28,7 +28,6 @@ PARAMETERS: Final = (
     small_int("mops_max", 4, "maximum number of reads and writes per transaction", minimum=1),
     READERS,
 )
-PARAMS: Final[Mapping[str, int]] = {parameter.name: parameter.default for parameter in PARAMETERS}
 
 _NS_PER_MS: Final = 1_000_000
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
@@ -23,8 +22,6 @@ from outlast._internal.systems.pg_auto_failover.section import KEEPER_DEFAULTS
 
 PROCESS: Final = "pg_autoctl"
 LOG: Final = "log/pg_autoctl.log"
-HINT: Final = "run `make systems` as root, or run `apt-get install postgresql-VERSION-auto-failover`"
-"""A generic installation hint, kept for compatibility. Error messages use a hint that names the PostgreSQL version."""
 COMMAND_TIMEOUT_S: Final = 30.0
 _LIBRARY: Final = "pgautofailover"
 _UNIT: Final = f"unit/{PROCESS}"
@@ -174,22 +171,6 @@ async def set_time_outs(spec: ClusterSpec, host: Host) -> None:
         await command(spec, host, "config", "set", key, value, "--pgdata", data)
     if time_outs:
         await command(spec, host, "reload", "--pgdata", data)
-
-
-def rejoined_by(log: Path) -> list[str]:
-    """Return each run of ``pg_rewind`` or ``pg_basebackup`` that a node logged, in order.
-
-    If a rewind fails, pg_autoctl falls back to a base backup.
-
-    Args:
-        log: The node's pg_autoctl.log.
-    """
-    try:
-        text = log.read_text(errors="replace")
-    except OSError:
-        return []
-    programs = re.findall(r"INFO\s+/\S*/(pg_rewind|pg_basebackup)\s", text)
-    return [str(word) for word in programs]
 
 
 async def _environment(spec: ClusterSpec, host: Host, install: PostgresInstall) -> dict[str, str]:

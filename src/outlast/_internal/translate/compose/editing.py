@@ -16,12 +16,10 @@ from outlast._internal.deployment.compose.long_form import as_mapping
 from outlast._internal.deployment.formats.yaml_editing import with_values
 from outlast._internal.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value
 
-_PRECAUTIONS: Final = (
+PRECAUTIONS: Final = (
     "Check that the data is on a volume. Recreate each database container, standbys first. Recreating the primary "
     "stops writes and can cause a failover, so switch over before that"
 )
-RECREATE: Final = f"{_PRECAUTIONS}: docker compose up -d --force-recreate --no-deps SERVICE"
-"""The step for a project with default files. Reports print a command for the user's own files instead."""
 
 
 class ComposeEditor(ConfigEditor):
@@ -59,7 +57,7 @@ def recreate_step(sources: Sequence[Source]) -> str:
     # With -f, Compose would not read the override file, which the import has merged.
     if list(invocation.files) == defaults[:1]:
         invocation = replace(invocation, directory=first.parent, files=())
-    return f"{_PRECAUTIONS}: {invocation.command('up', '-d', '--force-recreate', '--no-deps', 'SERVICE')}"
+    return f"{PRECAUTIONS}: {invocation.command('up', '-d', '--force-recreate', '--no-deps', 'SERVICE')}"
 
 
 def with_variables(

@@ -18,7 +18,6 @@ from outlast._internal.places.attached.faults.steps import MachineAction, Steppe
 from outlast._internal.places.attached.refusals import program_of
 from outlast._internal.results.history.history import Ending
 
-SSH_PORT: Final = 22
 KNOCK_S: Final = 0.5
 
 

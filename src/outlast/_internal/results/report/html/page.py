@@ -50,12 +50,6 @@ from outlast._internal.results.report.summary import summarize
 
 EVIDENCE_SHOWN: Final = 5
 LOSS_ROWS: Final = 100
-VERDICT_WORDS: Final = {
-    "pass": "Every check passed.",
-    "fail": "At least one check failed.",
-    "unknown": "At least one check could not reach a verdict.",
-    "invalid": "The run did not go as planned, so it proves nothing.",
-}
 _SUBJECTS: Final = {
     "lost_writes": "the data loss",
     "outage": "the downtime",
