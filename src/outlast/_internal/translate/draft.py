@@ -44,9 +44,7 @@ from typing import Final
 
 from outlast._internal.base.config.document import Document
 from outlast._internal.translate.draft_state import DEFINITE as DEFINITE
-from outlast._internal.translate.draft_state import NODES_DEFAULT as NODES_DEFAULT
 from outlast._internal.translate.draft_state import NOT_A_NAME, DraftState
-from outlast._internal.translate.draft_state import SUBNET as SUBNET
 from outlast._internal.translate.draft_state import DraftNode as DraftNode
 from outlast._internal.translate.layout import lay_out
 

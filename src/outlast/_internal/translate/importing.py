@@ -16,7 +16,6 @@ from outlast._internal.base.config.overrides import apply_overrides
 from outlast._internal.base.config.validate import validate
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.lab.interfaces.registry import system
-from outlast._internal.postgres.builds.chosen import PRELOADS as PRELOADS
 from outlast._internal.postgres.system import PostgresSystem
 from outlast._internal.translate import conflicts, sync_guard
 from outlast._internal.translate.differences import differences_of

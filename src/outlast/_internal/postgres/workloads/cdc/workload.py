@@ -16,7 +16,6 @@ from outlast._internal.postgres.workloads.append import AppendWorkload
 from outlast._internal.postgres.workloads.base import SqlWorkload
 from outlast._internal.postgres.workloads.cdc import CDC
 from outlast._internal.postgres.workloads.cdc.names import PUBLICATION
-from outlast._internal.postgres.workloads.cdc.names import SLOT as SLOT
 from outlast._internal.postgres.workloads.sql import SERVED_BY
 
 if TYPE_CHECKING:

@@ -12,9 +12,7 @@ from pydantic import JsonValue
 from outlast._internal.base.config.document import Document, Place
 from outlast._internal.base.config.formats.base import Path
 from outlast._internal.base.config.importers.base import At, is_secret
-from outlast._internal.deployment.formats.ansible import HOSTS_MAX as HOSTS_MAX
 from outlast._internal.deployment.formats.ansible import VAULT as VAULT
-from outlast._internal.deployment.formats.ansible import Group as Group
 from outlast._internal.deployment.formats.ansible import Inventory as Inventory
 from outlast._internal.deployment.formats.ansible import Variable as Variable
 from outlast._internal.deployment.formats.ansible import Variables as Variables
