@@ -23,6 +23,7 @@ class LogChurnWorkload(RoutedWorkload):
     """Short-lived clients on a topic with one partition."""
 
     name: ClassVar[str] = "log-churn"
+    statement = "append"  # read only by users of release 0.2
     example_cluster = "raftlog"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (

@@ -31,6 +31,7 @@ class LogGroupWorkload(RoutedWorkload):
     """Appends unique numbers and consumes them in a group."""
 
     name: ClassVar[str] = "log-group"
+    statement = "append"  # read only by users of release 0.2
     example_cluster = "raftlog"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (

@@ -40,6 +40,7 @@ class LogTransactionsWorkload(RoutedWorkload):
     """Transactions over the partitions of one topic."""
 
     name: ClassVar[str] = "log-transactions"
+    statement = "append"  # read only by users of release 0.2
     example_cluster = "raftlog"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (

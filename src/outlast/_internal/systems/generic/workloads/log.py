@@ -29,6 +29,7 @@ class LogWorkload(RoutedWorkload):
     """Appends unique numbers. Each client writes to only one partition."""
 
     name: ClassVar[str] = "log"
+    statement = "append"  # read only by users of release 0.2
     example_cluster = "raftlog"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
