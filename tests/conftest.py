@@ -19,7 +19,7 @@ from outlast._internal.base.gc_pause import pause_gc
 
 pytest_plugins = ["bare_server", "record"]
 
-_STATE_NUMBERS = itertools.count()
+_NUMBERS = itertools.count()
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -51,6 +51,7 @@ def pytest_collection() -> Generator[None, object, object]:
     with pause_gc():
         collected = yield
         gc.freeze()
+    gc.set_threshold(20_000)  # the default of 700 objects collects far more often than tests need
     return collected
 
 
@@ -94,19 +95,26 @@ def _shared_fixtures(item: pytest.Item | None) -> list[pytest.FixtureDef]:
     return shared
 
 
+@pytest.fixture
+def tmp_path(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Like pytest's own fixture, which lists all earlier directories to number a new one. That outweighs most tests."""
+    path = tmp_path_factory.getbasetemp() / f"{request.node.originalname[:27]}_{next(_NUMBERS)}"
+    path.mkdir(mode=0o700)
+    return path
+
+
 @pytest.fixture(autouse=True)
 def _own_state_folder(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Keep every test away from the user's own labs and runs. The seed cache is shared, because it is only read.
 
-    The directory is ``tmp_path / "state"`` for a test that uses tmp_path. Others get a path that is not created:
-    making a tmp_path lists all earlier ones, which costs more than most unit tests.
+    The directory is ``tmp_path / "state"`` for a test that uses tmp_path. Others get a path that is not created.
     """
     folder: Path = (
         request.getfixturevalue("tmp_path") / "state"
         if "tmp_path" in request.fixturenames
-        else tmp_path_factory.getbasetemp() / f"{next(_STATE_NUMBERS)}-state"
+        else tmp_path_factory.getbasetemp() / f"{next(_NUMBERS)}-state"
     )
     monkeypatch.setenv("OUTLAST_STATE", str(folder))
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 import shlex
 import subprocess
-import sys
 import tomllib
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from forked import run_python
 
 from outlast._internal.base import extras
 from outlast._internal.experiments.suites.suite import skipped_report
@@ -29,6 +29,7 @@ class Without:
     def find_spec(name, path=None, target=None):
         return None if name.split(".")[0] in {absent} else PathFinder.find_spec(name, path, target)
 
+assert not {absent} & sys.modules.keys(), "the core has imported an optional package"
 sys.meta_path[sys.meta_path.index(PathFinder)] = Without
 """
 """Hides modules from the import system, as if they were not installed."""
@@ -42,11 +43,9 @@ def run_without(
 ) -> subprocess.CompletedProcess[str]:
     """Run a program in a Python that lacks modules."""
     program = WITHOUT.format(absent=set(absent)) + code
-    return subprocess.run(
-        [sys.executable, "-c", program, *arguments],
-        capture_output=True,
-        text=True,
-        timeout=60,
+    return run_python(
+        program,
+        *arguments,
         env={"OUTLAST_STATE": str(state), "PATH": "/usr/bin:/bin", "HOME": str(state)},
     )
 

@@ -7,6 +7,7 @@ import subprocess
 import sys
 
 import pytest
+from forked import OUTLAST, run_python
 
 from outlast._internal.base.config import DrillSpec, to_document
 from outlast._internal.base.timeout_scaling import scaled
@@ -60,9 +61,8 @@ def site(tmp_path):
 @pytest.fixture
 def outlast(site):
     def run(*arguments):
-        command = [sys.executable, "-m", "outlast._internal.frontends.cli.main", *map(str, arguments)]
         env = {**os.environ, "PYTHONPATH": str(site)}
-        return subprocess.run(command, env=env, capture_output=True, text=True, timeout=scaled(60))
+        return run_python(OUTLAST, *arguments, env=env)
 
     return run
 

@@ -2,12 +2,9 @@
 
 import json
 import os
-import subprocess
-import sys
 
 import pytest
-
-from outlast._internal.base.timeout_scaling import scaled
+from forked import OUTLAST, run_python
 
 FILES = {
     "acme-1.dist-info/METADATA": "Metadata-Version: 2.1\nName: acme\nVersion: 1\n",
@@ -60,9 +57,8 @@ def outlast(tmp_path):
         (tmp_path / name).write_text(text)
 
     def run(*arguments, **variables):
-        command = [sys.executable, "-m", "outlast._internal.frontends.cli.main", *arguments]
         env = {**os.environ, "PYTHONPATH": str(tmp_path), "OUTLAST_CHAOS_LOG_DIR": str(tmp_path), **variables}
-        return subprocess.run(command, env=env, capture_output=True, text=True, timeout=scaled(60))
+        return run_python(OUTLAST, *arguments, env=env)
 
     return run
 

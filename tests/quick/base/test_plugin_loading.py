@@ -2,15 +2,13 @@
 
 import json
 import os
-import subprocess
-import sys
 from types import SimpleNamespace
 
 import pytest
+from forked import OUTLAST, run_python
 
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.registry import Plugin
-from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.interfaces import credentials
 from outlast._internal.systems.streaming.cluster import StreamingCluster
 from outlast._internal.systems.streaming.system import StreamingSystem, users
@@ -45,13 +43,7 @@ def install(tmp_path):
 @pytest.fixture
 def outlast(tmp_path):
     def run(*arguments):
-        return subprocess.run(
-            [sys.executable, "-m", "outlast._internal.frontends.cli.main", *arguments],
-            env={**os.environ, "PYTHONPATH": str(tmp_path)},
-            capture_output=True,
-            text=True,
-            timeout=scaled(60),
-        )
+        return run_python(OUTLAST, *arguments, env={**os.environ, "PYTHONPATH": str(tmp_path)})
 
     return run
 

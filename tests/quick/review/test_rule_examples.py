@@ -45,9 +45,22 @@ def errors_in(items):
     return {(item.rule, item.file) for item in items if item.severity == "error"}
 
 
+@pytest.fixture(scope="module")
+def reviews():
+    """The findings for each set of files. Many rules have the same good example: the unchanged cluster."""
+    return {}
+
+
 @each_rule
-def test_the_good_example_is_sound(tmp_path, rule):
-    items = reviewed(write_example(tmp_path, rule.example, rule.example.good), rule.example)
+def test_the_good_example_is_sound(tmp_path, rule, reviews):
+    paths = write_example(tmp_path, rule.example, rule.example.good)
+    files = {
+        (path.relative_to(tmp_path), path.read_bytes()) for path in tmp_path.rglob("*") if path.is_file()
+    }
+    key = (frozenset(files), rule.example.rto_s)
+    if key not in reviews:
+        reviews[key] = reviewed(paths, rule.example)
+    items = reviews[key]
     assert [item for item in items if item.rule == rule.name or item.severity == "error"] == []
 
 

@@ -8,8 +8,9 @@ from pathlib import Path
 import pytest
 
 from outlast._internal.base.config import load_cluster
+from outlast._internal.compat.keeper import rejoined_by
 from outlast._internal.lab.interfaces.base import CAPABILITIES, HasConsensus
-from outlast._internal.systems.pg_auto_failover import fast_forward_fix, keeper, settings
+from outlast._internal.systems.pg_auto_failover import fast_forward_fix, settings
 from outlast._internal.systems.pg_auto_failover.cluster import PgAutoFailoverCluster
 
 PRESET = "pg_auto_failover"
@@ -100,14 +101,14 @@ def test_a_read_only_node_is_never_promoted_and_has_no_vote() -> None:
 
 def test_a_rewind_that_became_a_base_backup_shows_in_the_log(tmp_path: Path) -> None:
     log = tmp_path / "pg_autoctl.log"
-    assert keeper.rejoined_by(log) == []
+    assert rejoined_by(log) == []
     log.write_text(
         "10:00:01 9 INFO   /usr/lib/postgresql/15/bin/pg_rewind --target-pgdata x\n"
         "10:00:02 9 INFO  pg_rewind: connected to server\n"
         "10:00:03 9 INFO   /usr/lib/postgresql/15/bin/pg_basebackup -w -d y\n"
         "10:00:04 9 INFO  pg_basebackup: base backup completed\n"
     )
-    assert keeper.rejoined_by(log) == ["pg_rewind", "pg_basebackup"]
+    assert rejoined_by(log) == ["pg_rewind", "pg_basebackup"]
 
 
 def test_it_has_every_capability_but_a_consensus_store() -> None:

@@ -11,8 +11,8 @@ import pytest
 
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.compat.compose_export import compose_project
 from outlast._internal.lab.clusters.exports import config_files
-from outlast._internal.monitoring.compose_export.project import compose_project
 from outlast._internal.postgres.servers.settings import server_parameters
 from outlast._internal.systems.pgpool import agent_protocol, lease, settings
 from outlast._internal.systems.pgpool.system import PgpoolSystem

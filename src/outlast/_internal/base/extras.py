@@ -20,12 +20,12 @@ from outlast._internal.base.errors import UnavailableError
 
 EXTRAS: Final = {
     "dask": ("distributed",),
-    "docker": ("docker",),
+    "docker": ("docker", "requests"),
     "fetch": ("rattler",),
-    "raftlog": ("uvloop", "h11", "kio", "crc32c", "zlib_ng", "zstandard", "cramjam", "boto3"),
+    "raftlog": ("uvloop", "h11", "kio", "crc32c", "zlib_ng", "zstandard", "cramjam", "boto3", "botocore"),
     "tls": ("trustme", "cryptography"),
     "transactions": ("scipy", "pysat"),
-    "web": ("fastapi", "uvicorn", "jwt"),
+    "web": ("fastapi", "starlette", "uvicorn", "jwt"),
 }
 """The modules that each extra provides, keyed by the extra's name in pyproject.toml."""
 

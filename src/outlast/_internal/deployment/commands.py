@@ -6,6 +6,7 @@ import getopt
 import re
 import shlex
 from collections.abc import Iterator
+from functools import lru_cache
 from itertools import groupby, takewhile
 from typing import Final, NamedTuple
 
@@ -54,6 +55,7 @@ class ProgramCall(NamedTuple):
     is_wrapped: bool
 
 
+@lru_cache(maxsize=256)
 def code_of(text: str) -> str:
     """Return a text without its comments. Lines keep their numbers."""
     return re.sub(r"(?m)^[ \t]*[#;!].*|[ \t]#.*|\r", "", text)

@@ -14,6 +14,7 @@ from verdicts import assert_sound
 
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.compat.keeper import rejoined_by
 from outlast._internal.drill.run.conclude import RunResult
 from outlast._internal.lab.clusters import lifecycle
 from outlast._internal.lab.clusters.cluster_checks import examine
@@ -63,7 +64,7 @@ async def test_the_highest_priority_standby_takes_over_and_the_old_primary_is_re
     assert_sound([one for one in outcome.document.findings if one["name"] != "outage"])
     assert findings(outcome)["by_priority"] == "pass: promoted by priority: postgres-replica1 (90)"
     log = cluster.lab.hosts["postgres-primary"].folder / keeper.LOG
-    assert keeper.rejoined_by(log) == ["pg_rewind"], "a rewind that fails becomes a base backup in silence"
+    assert rejoined_by(log) == ["pg_rewind"], "a rewind that fails becomes a base backup in silence"
 
 
 async def test_status_shows_reported_and_assigned_states(
@@ -136,9 +137,9 @@ async def test_a_reseeded_standby_holds_a_new_copy(cluster: PgAutoFailoverCluste
     primary = await cluster.primary()
     node = next(one.name for one in cluster.spec.nodes if one.name != primary)
     log = cluster.lab.hosts[node].folder / keeper.LOG
-    before = len(keeper.rejoined_by(log))
+    before = len(rejoined_by(log))
     await cluster.reseed(node)
-    assert keeper.rejoined_by(log)[before:] == ["pg_basebackup"]
+    assert rejoined_by(log)[before:] == ["pg_basebackup"]
     assert (await cluster.view()).node(node).state == "secondary"
 
 

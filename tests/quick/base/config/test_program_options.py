@@ -9,9 +9,9 @@ from program import outlast_in_process
 
 from outlast._internal.base.config import load_cluster, stored_cluster, to_document
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.compat.compose_export import compose_project
 from outlast._internal.lab.clusters.exports import config_files
 from outlast._internal.lab.interfaces.registry import system
-from outlast._internal.monitoring.compose_export.project import compose_project
 from outlast._internal.systems.etcd import cluster as etcd_cluster
 from outlast._internal.systems.etcd.member import member_options
 from outlast._internal.systems.etcd.section import OPTIONS, chosen_etcd, etcd_options

@@ -15,9 +15,10 @@ from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config import load_drill
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.run.checks import Terms, make_checkers
-from outlast._internal.drill.run.drill import OUTLAST_S, STEP_DOWN_NS, outlast_outage
+from outlast._internal.drill.run.drill import STEP_DOWN_NS, outlast_outage
 from outlast._internal.drill.run.load import Load
 from outlast._internal.drill.run.overload_monitor import OverloadMonitor
+from outlast._internal.drill.run.unaided import PAST_LIMIT_S
 from outlast._internal.results.checkers.availability.outage import Outage
 from outlast._internal.results.history.history import FaultRecord
 from outlast._internal.results.history.lateness import Lateness
@@ -102,7 +103,7 @@ async def test_a_drills_own_checkers_extend_the_workload_until_the_outage_ends()
 
 async def test_the_workload_ends_once_the_outage_exceeds_its_limit() -> None:
     now = now_ns()
-    load = Acks(now - int((1 + OUTLAST_S) * NS_PER_S))
+    load = Acks(now - int((1 + PAST_LIMIT_S) * NS_PER_S))
     await outlast_outage(cast(Load, load), (Outage(limit=1.0),), healed(now), 30.0)
     assert load.asked == 1
 
@@ -110,7 +111,7 @@ async def test_the_workload_ends_once_the_outage_exceeds_its_limit() -> None:
 @pytest.mark.parametrize(("share", "waits"), [(0.1, False), (0.9, True)])
 async def test_on_an_overloaded_machine_an_outage_gets_more_time_to_end(share: float, waits: bool) -> None:
     now = now_ns()
-    load = Acks(now - int((1 + OUTLAST_S) * NS_PER_S), now + STEP_DOWN_NS)
+    load = Acks(now - int((1 + PAST_LIMIT_S) * NS_PER_S), now + STEP_DOWN_NS)
     samples = tuple((now + at * NS_PER_S, share * (at + 10), 0.0) for at in range(-10, 1))
     watch = Mock(OverloadMonitor, lateness=lambda: Lateness(samples))
     await outlast_outage(cast(Load, load), (Outage(limit=1.0),), healed(now), 30.0, watch)

@@ -14,9 +14,9 @@ from ruamel.yaml import YAML
 
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.errors import UnavailableError
+from outlast._internal.compat.compose_export import compose_project
 from outlast._internal.monitoring.compose_export.project import (
     SECRET_FILE,
-    compose_project,
     exportable_systems,
     kept_passwords,
 )

@@ -15,6 +15,7 @@ import pytest
 from outlast._internal.base.config import ClusterSpec, load_cluster
 from outlast._internal.base.errors import UnavailableError
 from outlast._internal.base.former_name import own_versions
+from outlast._internal.compat.compose_export import compose_project
 from outlast._internal.drill.run.cause_rules import _files_of, rules_of
 from outlast._internal.drill.run.differences import rendered_cluster
 from outlast._internal.lab.clusters import machine_checks
@@ -23,7 +24,6 @@ from outlast._internal.lab.clusters.diagnosis import CheckState
 from outlast._internal.lab.clusters.exports import config_files
 from outlast._internal.lab.clusters.versions import versions
 from outlast._internal.lab.interfaces.registry import SYSTEMS
-from outlast._internal.monitoring.compose_export.project import compose_project
 from outlast._internal.monitoring.exporter.probes import SystemProbes, probes_of
 from outlast._internal.monitoring.jobs import jobs
 

@@ -8,7 +8,6 @@ from dataclasses import replace
 import numpy as np
 import pytest
 from histories import Story, refused, s, seen, steady
-from scipy.stats import theilslopes
 
 from outlast._internal.results.checkers.availability.growth import BLOCKS, MIB, Growth, Resource, trend
 from outlast._internal.results.checkers.base import Finding, Verdict
@@ -94,6 +93,8 @@ def test_growth_is_unknown_without_samples_and_invalid_without_a_workload() -> N
 
 @pytest.mark.parametrize("seed", range(5))
 def test_slope_and_interval_are_those_of_scipy(seed: int) -> None:
+    from scipy.stats import theilslopes  # imported here, or every worker would spend a second on it
+
     values = np.random.default_rng(seed).normal(np.arange(2 * BLOCKS), 3)
     found = trend([(s(100 * at), value) for at, value in enumerate(values)])
     expected = theilslopes(values[BLOCKS:], 100 * np.arange(BLOCKS))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 import re
+from functools import lru_cache
 from typing import Final
 
 LOOPBACK: Final = ("localhost", "127.0.0.1", "::1", "0.0.0.0", "")
@@ -13,6 +14,7 @@ ADDRESS: Final = re.compile(rf"(?<![\w.])(?:{_OCTET}\.){{3}}{_OCTET}(?!\w|\.\w)"
 DOCKER_DNS: Final = "127.0.0.11"
 
 
+@lru_cache(maxsize=4096)
 def is_address(host: str) -> bool:
     """Return whether a host is an IPv4 address that a lab can assign."""
     try:

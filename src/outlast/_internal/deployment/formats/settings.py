@@ -116,13 +116,16 @@ class FileSettings:
             return self.entries[key]
         section, _, name = key.rpartition(".")
         parent = self[section] if section else self.root
-        return replace(parent, path=(*parent.path, name), value=None)
+        return FileSetting(
+            parent.kind, parent.file, parent.line, (*parent.path, name), None, parent.is_certain
+        )
 
     def below(self, key: str) -> FileSettings:
         """Return the settings in the section ``key``, with keys relative to that section."""
+        prefix = f"{key}."
         inner = {
-            name[len(key) + 1 :]: setting
+            name.removeprefix(prefix): setting
             for name, setting in self.entries.items()
-            if name.startswith(f"{key}.")
+            if name.startswith(prefix)
         }
         return replace(self, root=self[key], entries=inner)

@@ -258,9 +258,10 @@ def read_file(stack: Stack, path: Path, root: Path, *, for_review: bool = False)
 
 
 def _content_of(path: Path, *, for_review: bool) -> HostFile:
-    is_cut = for_review and path.stat().st_size > _REVIEWED_BYTES_MAX
+    size = path.stat().st_size
+    is_cut = for_review and size > _REVIEWED_BYTES_MAX
     with path.open("rb") as opened:
-        content = opened.read(CONFIGURATION_BYTES_MAX + 1 if is_cut else BYTES_MAX + 1)
+        content = opened.read(CONFIGURATION_BYTES_MAX + 1 if is_cut else min(size, BYTES_MAX) + 1)
     if snapshot := ACTIVE_SNAPSHOT.get():
         content = snapshot.content(str(path)) or content
     # Copied files often lose their mode bits, so every script and binary counts as executable.

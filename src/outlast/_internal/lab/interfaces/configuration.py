@@ -13,7 +13,7 @@ _COMMAND: Final = ".command.json"
 
 
 @runtime_checkable
-class HasConfigFiles(Protocol):
+class KeepsConfigFiles(Protocol):
     """A cluster or service that keeps configuration files on its hosts."""
 
     config_file_patterns: tuple[str, ...]
@@ -22,7 +22,7 @@ class HasConfigFiles(Protocol):
 
 def patterns_of(owner: object) -> tuple[str, ...]:
     """Return glob patterns that match the configuration files of a cluster or service on a host."""
-    own = owner.config_file_patterns if isinstance(owner, HasConfigFiles) else ()
+    own = owner.config_file_patterns if isinstance(owner, KeepsConfigFiles) else ()
     return (*own, f"*{_COMMAND}")
 
 
