@@ -1,1 +1,1 @@
-"""Runs the rules of a review. ``rule.py`` defines the rule type, and each plugin keeps its rules in ``_rules``."""
+"""Finds mistakes in the user's files. ``rule.py`` defines the type of a rule, and ``catalog.py`` finds them all."""

@@ -1,4 +1,4 @@
-"""Who uses a machine's network, as ``_network_survey.py`` reports it."""
+"""Who uses a machine's network, as ``network_survey.py`` reports it."""
 
 from __future__ import annotations
 

@@ -72,7 +72,7 @@ class ProjectControl:
         """A lock that is held while a container releases its IP addresses and reacquires them."""
 
     async def start_agent(self) -> None:
-        """Start the helper container that runs ``_outside_agent``, which inspects the containers and injects faults.
+        """Start the helper container that runs ``outside_agent``, which inspects the containers and injects faults.
 
         The helper has the project's label, so it is removed together with the project.
         """
@@ -101,7 +101,7 @@ class ProjectControl:
         return await self.docker(name, "inspect_container")
 
     async def call(self, name: str, function: str, **arguments: object) -> Any:
-        """Have the helper container run a function of ``_outside_agent`` on the container ``name``.
+        """Have the helper container run a function of ``outside_agent`` on the container ``name``.
 
         Return the function's result, or None if the container ``name`` is not running.
         """
