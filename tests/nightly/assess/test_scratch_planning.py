@@ -14,10 +14,8 @@ from skips import cannot
 from outlast._internal.assess.compose import project
 from outlast._internal.assess.compose.rollout import plan_rollout
 from outlast._internal.assess.compose.round_trip import serialize_model
-from outlast._internal.base.config.importers.base import Source
 from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.lab.hosts.docker.compose import program
-from outlast._internal.translate.compose.editing import recreate_step
 
 BASE = "services:\n  db1: {image: shop-db, environment: {SYNC: '${SYNC:-on}'}}\n"
 PRODUCTION = "services:\n  db1: {environment: {KEY: canary}, volumes: [./data:/data]}\n"
@@ -128,6 +126,7 @@ def test_unusual_values_mean_the_same_when_compose_reads_them_back() -> None:
         {"compose.override.yml": PRODUCTION},
         {".env": "COMPOSE_FILE=compose.yml:production.yml"},
         {"../compose.yml": "include: [my shop/compose.yml]"},
+        {"../compose.yml": "include: [{path: [my shop/compose.yml, my shop/production.yml]}]"},
         {
             "compose.yml": "services: {db1: {image: db, privileged: true}}",
             "test.yml": "services: {db1: {privileged: !reset null}}",
@@ -226,12 +225,13 @@ def test_a_project_behind_a_link_has_the_links_name_and_neighbours_also_with_a_f
     shutil.rmtree(planned.folder)
 
 
-@pytest.mark.parametrize(
-    ("files", "extra"),
-    [(["compose.yml", "production.yml"], {}), (["compose.yml"], {"compose.override.yml": PRODUCTION})],
-)
-def test_an_imported_project_is_recreated_with_its_volumes(files: list[str], extra: dict[str, str]) -> None:
-    write(extra)
-    command = recreate_step([Source.read(file) for file in files]).partition(": ")[2]
-    compose = command.partition(" up -d")[0].replace("docker compose", shlex.join(program()))
-    assert b"target: /data" in subprocess.check_output(["sh", "-c", f"{compose} config"], cwd="/")
+@pytest.mark.parametrize(("top", "is_known"), [(".", True), ("${PWD}", False), ("${SHOP_TOP:?}", False)])
+def test_labels_give_the_options_only_if_they_determine_the_project(top: str, is_known: bool) -> None:
+    write({"production.yml": f"services: {{db1: {{volumes: ['{top}/data:/data']}}}}"})
+    labels = {
+        "com.docker.compose.project": "live",
+        "com.docker.compose.project.config_files": "compose.yml,production.yml",
+        "com.docker.compose.project.working_dir": str(Path.cwd()),
+        "com.docker.compose.service": "db1",
+    }
+    assert (plan_rollout(plan("compose.yml"), [labels]).invocation is not None) == is_known

@@ -164,7 +164,7 @@ CASES = {
             "entrypoint.sh": WRITER,
         },
         "compose",
-        "docker compose -f compose.yml exec -T repmgr1 cat /etc/repmgr/16/repmgr.conf" + REVIEW,
+        "docker exec CONTAINER cat /etc/repmgr/16/repmgr.conf" + REVIEW,
     ),
     "image": (
         {"Dockerfile": "FROM postgres\nRUN apt-get install repmgr\n", "entrypoint.sh": WRITER},

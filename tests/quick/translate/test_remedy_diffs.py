@@ -347,10 +347,10 @@ async def test_a_command_does_not_reset_synchronous_settings_that_the_remedy_lea
     assert change.steps[-1].endswith("patronictl edit-config -s synchronous_mode=true")
 
 
-async def test_the_recreate_command_names_the_passed_files_but_not_an_extended_one(tmp_path: Path) -> None:
-    Path("stack.yml").write_text(BITNAMI + "    extends: {file: common.yml, service: base}\n")
-    Path("common.yml").write_text("services:\n  base: {restart: always}\n")
-    Path("live.yml").write_text("services:\n  pg-0: {volumes: ['./data:/bitnami/postgresql']}\n")
-    subject = await read_subject(["stack.yml", "live.yml"])
-    (step,) = (step for change in subject.changes({"repmgr.reconnect_attempts": 2}) for step in change.steps)
-    assert f": cd {tmp_path} && docker compose -f stack.yml -f live.yml up -d " in step
+async def test_the_options_of_an_imported_compose_project_are_not_guessed() -> None:
+    (change,) = await changes({"compose.yml": BITNAMI}, {"repmgr.reconnect_attempts": 2})
+    assert [step.partition(": ")[2] for step in change.steps] == [
+        "docker inspect CONTAINER | grep com.docker.compose.project",
+        "docker compose OPTIONS --dry-run up -d --no-deps SERVICE",
+        "docker compose OPTIONS up -d --force-recreate --no-deps SERVICE",
+    ]

@@ -17,6 +17,11 @@ from outlast._internal.results.history.assessment import ConfigChange
 TOP = Path("/srv/shop")
 
 
+@pytest.fixture(autouse=True)
+def _without_compose(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(f"{plan_rollout.__module__}.is_same_in_any_directory", lambda _invocation: True)
+
+
 def container(name: str, files: str, top: str = "/srv/shop", service: str = "db1") -> dict[str, str]:
     labels = {"project": name, "project.config_files": files, "project.working_dir": top, "service": service}
     return {f"com.docker.compose.{key}": value for key, value in labels.items()}
@@ -28,12 +33,13 @@ def rollout(*containers: dict[str, str]) -> Rollout:
     return plan_rollout(project, containers)
 
 
-def test_both_commands_name_the_tested_files_after_a_caution() -> None:
+def test_all_commands_name_the_tested_files_after_a_caution() -> None:
     unrelated = container("blog", "compose.yml", "/srv/blog")
     fix = ProjectFix(diffs=[ConfigChange("start.sh", "")], dynamic={("ttl",): 20}, rollout=rollout(unrelated))
-    (caution, _), (_, recreate), (_, edit) = steps_of(fix.changes())
+    (caution, _), (_, check), (_, recreate), (_, edit) = steps_of(fix.changes())
     compose = "cd /srv/shop && docker compose -f compose.yml -f test.yml"
     assert "remove any that you wrote only for this test" in caution
+    assert check == f"{compose} --dry-run up -d --no-deps SERVICE"
     assert recreate == f"{compose} up -d --build --force-recreate --no-deps SERVICE"
     assert edit == f"{compose} exec SERVICE patronictl edit-config --force -s ttl=20"
 

@@ -15,6 +15,7 @@ from outlast._internal.frontends.cli.assess import table
 from outlast._internal.frontends.cli.assess.table import AssessProgress
 from outlast._internal.results.history.assessment import ConfigChange, FindingKind, UntestedItem
 from outlast._internal.results.history.review import ReviewItem
+from outlast._internal.translate.compose.editing import BEFORE_RECREATE, RECREATE
 
 SLOW = FindingKind.SLOW_RECOVERY
 LONG = "The cluster does something that takes a great many words to describe in full. " * 4
@@ -141,3 +142,16 @@ def test_an_early_verdict_leaves_stdout_to_the_json(capsys, monkeypatch, as_json
     out, err = capsys.readouterr()
     printed, other = (err, out) if as_json else (out, err)
     assert printed.startswith(f"FAIL  {LOSS.failure}. {LOSS.summary}.") and not other
+
+
+def test_every_report_prints_the_dry_run_once_and_above_the_patch():
+    fix = replace(SYNC, changes=(ConfigChange("compose.yml", DIFF, (*BEFORE_RECREATE, RECREATE)),))
+    assessment = replace(long_list(3), recommendation=fix)
+    console = Console(file=io.StringIO(), width=200)
+    print_assessment(console, assessment)
+    full_reports = [console.file.getvalue(), html(assessment)]
+    for report in (summary(assessment), *full_reports):
+        assert report.count("--dry-run up") == 1
+        assert report.index("docker inspect") < report.index("--dry-run up") < report.index("git apply")
+    for report in full_reports:
+        assert report.index("git apply") < report.index("--force-recreate")

@@ -30,6 +30,7 @@ from outlast._internal.places.attached.containers.programs import patronictl_com
 from outlast._internal.postgres.editing.diff import unified_diff
 from outlast._internal.postgres.editing.parameters import NEED_RESTART
 from outlast._internal.results.history.assessment import ConfigChange
+from outlast._internal.translate.compose.steps import dry_run_step
 
 _REDEPLOY: Final = (
     "(untested) Check that the data is on volumes. "
@@ -81,6 +82,7 @@ class ProjectFix:
         if self.diffs or self.dynamic:
             steps += self.rollout.cautions
         if self.diffs:
+            steps.append(dry_run_step(self.rollout.command))
             steps.append(f"{_REDEPLOY}: {self.rollout.command(*_RECREATE)}")
         if self.dynamic:
             options = edit_config_options(self.dynamic)

@@ -72,16 +72,17 @@ def _plain_directories(invocation: ComposeInvocation) -> list[Path]:
 
 
 def _including_project(invocation: ComposeInvocation) -> str:
-    """Return the name of a larger or differently named project above the first file that includes it, or ""."""
+    """Return the name of another project above the first file that may include it, or "".
+
+    Only the names of the services are compared, because the including project can override any of their keys.
+    """
     above = Path(os.path.normpath(invocation.files[0])).parent.parent
     try:
         outer, _unset = resolve(replace(invocation, directory=above, files=()))
         chosen, _unset = resolve(invocation)
     except ConfigError:
         return ""
-    is_included = chosen["services"].keys() <= outer["services"].keys() and any(
-        outer["services"][name] == service for name, service in chosen["services"].items()
-    )
+    is_included = chosen["services"].keys() <= outer["services"].keys()
     return str(outer["name"]) if is_included and outer != chosen else ""
 
 

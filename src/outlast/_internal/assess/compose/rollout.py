@@ -1,7 +1,8 @@
 """Chooses the Compose options with which the user applies a fix to the real project.
 
 The tested files are not always the deployed ones: an override file may be missing, or may exist only for the test.
-If the project has containers on this machine, their labels record how it was started.
+If the project has containers on this machine, their labels record its options, but not the shell's directory or
+variables.
 """
 
 from __future__ import annotations
@@ -16,33 +17,37 @@ from typing import Final
 from outlast._internal.assess.compose.isolation import container_count
 from outlast._internal.assess.compose.namespaces import shared_namespaces
 from outlast._internal.assess.compose.project import ScratchProject
+from outlast._internal.assess.compose.shell_variables import is_same_in_any_directory
 from outlast._internal.base.lab_differences import LabDifference
-from outlast._internal.base.secrets import redacted_command
 from outlast._internal.deployment.compose.invocation import ComposeInvocation
 from outlast._internal.deployment.stack.patches import relative_name
 from outlast._internal.lab.hosts.docker.compose import PROJECT
 from outlast._internal.lab.hosts.docker.daemon import ask_now
+from outlast._internal.translate.compose.steps import FIND_OPTIONS, placeholder_command
 
 Labels = Mapping[str, str]
 
 _SERVICE: Final = "com.docker.compose.service"
-_AS_STARTED: Final = "The commands below have the options with which the project was started on this machine."
+_AS_STARTED: Final = (
+    "The commands have the project name and the files from the labels of the containers on this machine. Labels do "
+    "not record shell variables, so export any with which you started the project."
+)
 _AS_TESTED: Final = (
-    "The commands below name the files that were tested, which may not be those that you deploy with. Add any that is "
+    "The commands name the files that were tested, which may not be those that you deploy with. Add any that is "
     "missing, and remove any that you wrote only for this test. Otherwise a recreated container can lose its volumes."
 )
 _NOT_RUNNING_HERE: Final = (
-    "The project has no containers on this machine. If you deploy it with other -p, -f or --env-file options, use "
-    "those in the commands below. Otherwise a recreated container can lose its volumes."
+    "The project has no containers on this machine. If you deploy it from another directory, or with other -p, -f or "
+    "--env-file options, use those in the commands. Otherwise a recreated container can lose its volumes."
 )
 _DOUBTFUL: Final = (
     "The tested files do not seem to be those that you deploy with, and with the wrong ones a recreated container can "
-    "lose its volumes. Run the commands below where you deploy, and replace OPTIONS with your -p, -f and --env-file "
-    "options, if you use any."
+    "lose its volumes."
 )
-_UNKNOWN: Final = (
-    "The containers on this machine do not show one way to start this project from your files. Replace OPTIONS below "
-    "with the -p, -f and --env-file options that you deploy with; docker compose ls --all lists the files."
+_UNKNOWN: Final = "The containers on this machine do not show one way to start this project from your files."
+_NOT_IN_LABELS: Final = (
+    "The project depends on something that the labels of its containers do not record, such as the directory in "
+    "which Compose ran ($PWD)."
 )
 
 
@@ -63,7 +68,7 @@ class Rollout:
     def command(self, *arguments: str) -> str:
         """Return the shell command that runs Compose with `arguments` on the real project."""
         if self.invocation is None:
-            return redacted_command(["docker", "compose", "OPTIONS", *arguments])
+            return placeholder_command(*arguments)
         return self.invocation.command(*arguments)
 
 
@@ -83,13 +88,15 @@ def plan_rollout(project: ScratchProject, containers: Sequence[Labels]) -> Rollo
         own = [labels for labels in containers if _has_first_file(_started_with(labels, tested), tested)]
     if not own:
         if project.has_doubtful_files:
-            return Rollout(None, (*cautions, _DOUBTFUL))
+            return Rollout(None, (*cautions, _DOUBTFUL, FIND_OPTIONS))
         cautions.append(_AS_TESTED if len(tested.files) > 1 else _NOT_RUNNING_HERE)
         return Rollout(tested, tuple(cautions))
     started, *others = {_started_with(labels, tested) for labels in own}
     differences = _missing_in_copy(tested, project.resolved["services"], own)
     if others or not _has_first_file(started, tested):
-        return Rollout(None, (*cautions, _UNKNOWN), differences)
+        return Rollout(None, (*cautions, _UNKNOWN, FIND_OPTIONS), differences)
+    if not is_same_in_any_directory(started):
+        return Rollout(None, (*cautions, _NOT_IN_LABELS, FIND_OPTIONS), differences)
     return Rollout(started, (*cautions, _AS_STARTED), differences)
 
 

@@ -6,7 +6,10 @@ Compose is the judge, because a variable can enter through an included file, an 
 from __future__ import annotations
 
 import os
+import tempfile
 from collections.abc import Collection
+from dataclasses import replace
+from pathlib import Path
 from typing import Final
 
 from outlast._internal.assess.compose.isolation_keys import ComposeModel
@@ -35,6 +38,14 @@ def shell_variables(invocation: ComposeInvocation, resolved: ComposeModel) -> se
         elif half := len(group) // 2:
             groups += [group[:half], group[half:]]
     return exported - unused
+
+
+def is_same_in_any_directory(invocation: ComposeInvocation) -> bool:
+    """Return whether Compose can read the project, and reads the same one with another ``$PWD``."""
+    here = _resolved_without(invocation, ())
+    with tempfile.TemporaryDirectory() as directory:
+        elsewhere = _resolved_without(replace(invocation, directory=Path(directory)), ())
+    return here is not None and here == elsewhere
 
 
 def _resolved_without(invocation: ComposeInvocation, variables: Collection[str]) -> ComposeModel | None:

@@ -6,6 +6,7 @@ import re
 from collections.abc import Sequence
 from typing import Final, Literal
 
+from outlast._internal.postgres.editing.editor import FIRST
 from outlast._internal.results.history.assessment import ConfigChange
 
 DiffLineKind = Literal["file", "hunk", "added", "removed", "context"]
@@ -55,3 +56,13 @@ def steps_of(changes: Sequence[ConfigChange]) -> list[tuple[str, str]]:
         else:
             steps.append(("Add these options to your commands:" if step.startswith("--") else "", step))
     return steps
+
+
+def steps_before_patch(changes: Sequence[ConfigChange]) -> list[tuple[str, str]]:
+    """Return the steps that need the unedited files."""
+    return [(text, command) for text, command in steps_of(changes) if text.startswith(FIRST)]
+
+
+def steps_after_patch(changes: Sequence[ConfigChange]) -> list[tuple[str, str]]:
+    """Return the steps that put the edited files into effect."""
+    return [(text, command) for text, command in steps_of(changes) if not text.startswith(FIRST)]

@@ -4,7 +4,12 @@ from __future__ import annotations
 
 from outlast._internal.assess.report import recovery, summary, with_fix, wording
 from outlast._internal.assess.report.before_after import before_after
-from outlast._internal.assess.report.changes import diff_lines, same_edits, steps_of
+from outlast._internal.assess.report.changes import (
+    diff_lines,
+    same_edits,
+    steps_after_patch,
+    steps_before_patch,
+)
 from outlast._internal.assess.report.exceptions import acceptance_notes, listed_failures
 from outlast._internal.assess.report.findings import finding_entries, rerun_result
 from outlast._internal.assess.report.labels import verdict_label
@@ -44,7 +49,8 @@ def html(assessment: Assessment) -> str:
         diff_lines=diff_lines,
         same_edits=same_edits,
         advice_parts=advice_parts,
-        steps_of=steps_of,
+        steps_before_patch=steps_before_patch,
+        steps_after_patch=steps_after_patch,
         draw_timeline=draw_timeline,
         rerun_result=rerun_result,
     )

@@ -10,7 +10,13 @@ from typing import Final
 from rich.console import Console
 
 from outlast._internal.assess.report.before_after import add_before_after
-from outlast._internal.assess.report.changes import diff_lines, same_edits, steps_of
+from outlast._internal.assess.report.changes import (
+    diff_lines,
+    same_edits,
+    steps_after_patch,
+    steps_before_patch,
+    steps_of,
+)
 from outlast._internal.assess.report.columns import add_columns
 from outlast._internal.assess.report.exceptions import acceptance_notes, is_downtime_excused
 from outlast._internal.assess.report.findings import FindingEntry, finding_entries, rerun_result
@@ -113,7 +119,7 @@ def _patch(out: Lines, assessment: Assessment, changes: Sequence[ConfigChange]) 
     report for them.
     """
     if not any(change.diff for change in changes):
-        _steps(out, changes)
+        _steps(out, steps_of(changes))
         return
     # Only an assessment in labs needs this pointer to the steps. For the user's own cluster, the "Next" field points to
     # the steps. For a copy of the cluster, the steps are printed below.
@@ -122,12 +128,13 @@ def _patch(out: Lines, assessment: Assessment, changes: Sequence[ConfigChange]) 
             "Roll out", "A running cluster needs more than the patch: follow the steps in the full report."
         )
     out.line()
+    _steps(out, steps_before_patch(changes))
     if command := apply_command(assessment):
         out.line((command, ""))
     _diffs(out, changes, verbose=False)
     # For a scratch copy on Docker or Kubernetes, part of the fix may be in the manual steps and not in the diff.
     if assessment.place and not assessment.in_place:
-        _steps(out, changes)
+        _steps(out, steps_after_patch(changes))
 
 
 def _overview(console: Console, assessment: Assessment, verbose: bool) -> Lines:
@@ -215,6 +222,7 @@ def _fix(out: Lines, entry: FindingEntry, remedy: TriedRemedy, verbose: bool) ->
     if entry.same_fix_as is None and not entry.is_recommendation:
         out.field("Cost", sentence(remedy.cost))
         if verbose or (remedy.verified and not entry.is_recommended):
+            _steps(out, steps_before_patch(remedy.changes))
             _changes(out, remedy.changes, verbose)
     if verbose:
         out.command("Rerun", remedy.replay)
@@ -233,6 +241,7 @@ def _recommendation(out: Lines, assessment: Assessment, verbose: bool) -> None:
     if not remedy.verified:
         out.field("Next", unverified_advice(assessment))
     out.field("Cost", sentence(remedy.cost))
+    _steps(out, steps_before_patch(remedy.changes))
     out.command("Patch", apply_command(assessment))
     if verbose:
         out.command("Rerun", remedy.replay)
@@ -241,7 +250,7 @@ def _recommendation(out: Lines, assessment: Assessment, verbose: bool) -> None:
 
 def _changes(out: Lines, changes: Sequence[ConfigChange], verbose: bool) -> None:
     _diffs(out, changes, verbose)
-    _steps(out, changes)
+    _steps(out, steps_after_patch(changes))
 
 
 def _diffs(out: Lines, changes: Sequence[ConfigChange], verbose: bool) -> None:
@@ -258,8 +267,8 @@ def _diffs(out: Lines, changes: Sequence[ConfigChange], verbose: bool) -> None:
             )
 
 
-def _steps(out: Lines, changes: Sequence[ConfigChange]) -> None:
-    for text, command in steps_of(changes):
+def _steps(out: Lines, steps: Sequence[tuple[str, str]]) -> None:
+    for text, command in steps:
         out.prose(text, lead=_BULLET)
         # do not indent a multi-line command, because that would change its here-documents
         if "\n" in command:

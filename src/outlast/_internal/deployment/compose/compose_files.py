@@ -77,18 +77,6 @@ def load_project(sources: Sequence[Source]) -> LoadedProject:
     return LoadedProject(at, model, variables, override, loader.missing, [] if override else loader.redefined)
 
 
-def top_level_files(sources: Sequence[Source]) -> list[Path]:
-    """Return the files of a loaded project, without those that an earlier one includes or extends."""
-    folder = Path(sources[0].file).parent
-    variables = _with_env_files(os.environ, [folder / ".env"])
-    loader, files = _Loader(), []
-    for source in sources:
-        if Path(source.file).resolve() not in loader.referenced:
-            loader.load([source], folder, variables, ())
-            files.append(Path(source.file))
-    return files
-
-
 def _with_env_files(variables: Mapping[str, str], files: Sequence[Path]) -> dict[str, str]:
     found: dict[str, str] = {}
     for file in filter(os.path.isfile, files):
@@ -100,7 +88,6 @@ class _Loader:
     def __init__(self) -> None:
         self.missing: list[Text] = []
         self.redefined: list[Text] = []
-        self.referenced: set[Path] = set()
         self._loaded = 0
 
     def load(
@@ -132,7 +119,6 @@ class _Loader:
 
     def _source(self, path: Text, folder: Path) -> Source | None:
         if os.path.isfile(folder / path):
-            self.referenced.add((folder / path).resolve())
             return Source.read(os.path.normpath(folder / path))
         self.missing.append(path)
         return None

@@ -22,6 +22,8 @@ SYNC_PATHS: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_stand
 Texts = Mapping[str, str]
 """The text of each file after an edit, by the file's name."""
 UNTESTED: Final = "(untested)"
+FIRST: Final = "(first)"
+"""The label of a step that must be done before the files are edited. Reports print it above the patch."""
 
 
 @dataclass(frozen=True, slots=True)

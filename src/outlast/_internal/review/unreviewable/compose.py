@@ -19,7 +19,6 @@ from outlast._internal.review.unreviewable.repository import (
 from outlast._internal.review.unreviewable.steps import (
     REVIEW_INPUT,
     TRIALS_MAX,
-    argument,
     attach_step,
     print_command,
     translation_step,
@@ -64,6 +63,7 @@ def _without_labels(project: RepositoryFile) -> RepositoryFile:
 def _review_step(project: RepositoryFile, manager: str, startup: Sequence[RepositoryFile]) -> NextStep | None:
     """Suggest a command that reviews the manager's configuration file inside a running container.
 
+    The command does not use Compose, because the files do not show how their project was started.
     Return None if there is no such file, or if its container or the path of Patroni's file is unknown.
     """
     if (
@@ -77,8 +77,8 @@ def _review_step(project: RepositoryFile, manager: str, startup: Sequence[Reposi
     if not name or not (command := print_command(manager, definition, texts)):
         return None
     return NextStep(
-        f"to review {manager}'s file while the project is running",
-        f"docker compose -f {argument(project.path)} exec -T {shlex.quote(name)} {command} | {REVIEW_INPUT}",
+        f"to review {manager}'s file in the running CONTAINER of the service {shlex.quote(name)} (see docker ps)",
+        f"docker exec CONTAINER {command} | {REVIEW_INPUT}",
     )
 
 

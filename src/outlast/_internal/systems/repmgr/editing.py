@@ -9,7 +9,7 @@ from typing import Final
 from outlast._internal.systems.repmgr.conf_values import FENCE_SETTING, common_settings, fence_command
 from outlast._internal.systems.repmgr.containers import BITNAMI_VARIABLES
 from outlast._internal.systems.repmgr.importer import RepmgrImporter
-from outlast._internal.translate.compose.editing import recreate_step, with_variables
+from outlast._internal.translate.compose.editing import BEFORE_RECREATE, RECREATE, with_variables
 from outlast.plugins.postgres import sdk as pg
 from outlast.sdk import ConfigError, Source
 
@@ -115,5 +115,5 @@ class BitnamiRepmgrEditor(pg.ConfigEditor):
         yield with_variables(sources, change, {names[name]: value for name, value in settings.items()})
 
     def follow_up(self, sources: Sequence[Source], change: pg.SettingsChange) -> Sequence[str]:
-        """Return the step after the edit: recreate the containers."""
-        return [pg.untested(recreate_step(sources))]
+        """Return the steps that recreate the containers."""
+        return [*BEFORE_RECREATE, pg.untested(RECREATE)]

@@ -3,23 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
 from typing import Final
 
 from pydantic import JsonValue
 
 from outlast._internal.base.config.formats.base import Path
 from outlast._internal.base.config.importers.base import Source
-from outlast._internal.deployment.compose.compose_files import top_level_files
-from outlast._internal.deployment.compose.invocation import DEFAULT_NAMES, ComposeInvocation
 from outlast._internal.deployment.compose.long_form import as_mapping
 from outlast._internal.deployment.formats.yaml_editing import with_values
 from outlast._internal.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value
+from outlast._internal.translate.compose.steps import FIND_OPTIONS, dry_run_step, placeholder_command
 
-PRECAUTIONS: Final = (
+_PRECAUTIONS: Final = (
     "Check that the data is on a volume. Recreate each database container, standbys first. Recreating the primary "
     "stops writes and can cause a failover, so switch over before that"
 )
+RECREATE: Final = (
+    f"{_PRECAUTIONS}: {placeholder_command('up', '-d', '--force-recreate', '--no-deps', 'SERVICE')}"
+)
+"""The step has a placeholder, because imported files do not show how their project was started."""
+BEFORE_RECREATE: Final = (FIND_OPTIONS, dry_run_step(placeholder_command))
 
 
 class ComposeEditor(ConfigEditor):
@@ -46,18 +49,11 @@ class ComposeEditor(ConfigEditor):
 
         The verification is needed because an existing data directory may keep its old settings.
         """
-        return [recreate_step(sources), "Check the result on the primary: SHOW synchronous_standby_names;"]
-
-
-def recreate_step(sources: Sequence[Source]) -> str:
-    """Return the step for the project that was imported from the Compose files `sources`."""
-    invocation = ComposeInvocation.of_user(top_level_files(sources))
-    first = invocation.files[0]
-    defaults = [first.with_name(name) for name in DEFAULT_NAMES if first.with_name(name).exists()]
-    # With -f, Compose would not read the override file, which the import has merged.
-    if list(invocation.files) == defaults[:1]:
-        invocation = replace(invocation, directory=first.parent, files=())
-    return f"{PRECAUTIONS}: {invocation.command('up', '-d', '--force-recreate', '--no-deps', 'SERVICE')}"
+        return [
+            *BEFORE_RECREATE,
+            RECREATE,
+            "Check the result on the primary: SHOW synchronous_standby_names;",
+        ]
 
 
 def with_variables(

@@ -17,7 +17,7 @@ from outlast._internal.systems.patroni.editing.changes import (
 )
 from outlast._internal.systems.patroni.editing.files import PatroniEditor
 from outlast._internal.systems.patroni.editing.restarts import with_ctl_config
-from outlast._internal.translate.compose.editing import recreate_step
+from outlast._internal.translate.compose.editing import BEFORE_RECREATE, RECREATE
 
 _BLOCK: Final = re.compile(
     r"^( *)(\S.*: +(?:&\S+ +)?\|[-+]? *\n)((?: *\n)*(\1 +).*(?:\n+\4.*)*)", re.MULTILINE
@@ -53,9 +53,8 @@ class EmbeddedEditor(ConfigEditor):
         ]
         steps, edits = shared_and_own([block for block in blocks if _SECTION.search(block.text)], change)
         if edits:
-            steps += map(
-                untested, [*([_DEVICE] if enables_watchdog(change) else []), _VOLUMES, recreate_step(sources)]
-            )
+            steps += BEFORE_RECREATE
+            steps += map(untested, [*([_DEVICE] if enables_watchdog(change) else []), _VOLUMES, RECREATE])
         return with_ctl_config([*steps, *parameter_checks(change)])
 
 
