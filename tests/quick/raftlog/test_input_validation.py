@@ -249,7 +249,7 @@ def test_large_counters_are_not_rounded() -> None:
 )
 async def test_a_commit_without_a_generation_obeys_the_limit_on_group_ids(length: int, error: str) -> None:
     CALLER.set(Mock())
-    broker = Mock(groups=Mock(commit=AsyncMock(return_value="")))
+    broker = Mock(groups=Mock(commit_offsets=AsyncMock(return_value="")))
     topic = Mock(partitions=[Mock(partition_index=0, committed_metadata="")])
     request = Mock(
         group_id="g" * length,
@@ -261,4 +261,4 @@ async def test_a_commit_without_a_generation_obeys_the_limit_on_group_ids(length
     assert [partition.error_code.name for answer in response.topics for partition in answer.partitions] == [
         error
     ]
-    assert broker.groups.commit.called == (error == "none")
+    assert broker.groups.commit_offsets.called == (error == "none")
