@@ -17,7 +17,7 @@ import pytest
 from outlast._internal.base import timeout_scaling
 from outlast._internal.base.gc_pause import pause_gc
 
-pytest_plugins = ["bare_server", "record"]
+pytest_plugins = ["bare_server", "record", "virtual_time"]
 
 _NUMBERS = itertools.count()
 
@@ -57,7 +57,11 @@ def pytest_collection() -> Generator[None, object, object]:
 
 @pytest.hookimpl(tryfirst=True)  # before xdist's hook, which adds the groups to the tests' names
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Scale each test's timeout, and keep the tests that share a fixture in one process, in their original order."""
+    """Scale each test's timeout, and keep the tests that share a fixture in one process, in their original order.
+
+    Tests with a lab come first. They take longest and mostly wait, so the others can use the CPUs meanwhile.
+    """
+    items.sort(key=lambda item: item.get_closest_marker("lab") is None)
     given_s = config.getoption("timeout")
     usual_s = float(config.getini("timeout") if given_s is None else given_s)
     for item in items:

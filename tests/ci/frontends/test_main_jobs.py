@@ -18,13 +18,13 @@ def report_of(command, *more):
 @pytest.mark.parametrize(
     "system",
     [
-        "patroni --profile fast",
         "streaming",
         pytest.param("repmgr --profile fast", marks=needs("repmgr")),
         pytest.param("pgpool", marks=needs("pgpool")),
     ],
 )
 def test_each_manager_survives_the_loss_of_its_primary(system):
+    """Patroni's failover is in tests/quick/drill/smoke."""
     light = "--set workload.append.rate=10/s --set workload.append.clients=2 --set duration=180 --set until=recovered"
     run = report_of(f"drill primary-power-off --system {system} {light}")
     assert_sound(run["checks"])

@@ -6,6 +6,8 @@ import pytest
 from program import outlast, outlast_in_process
 from sound_files import PATRONI, edited, write
 
+pytestmark = pytest.mark.lab
+
 CANARY = "Canary7"
 NAMED = {
     "shop.dsn": f"host=reports password={CANARY}a user=r",

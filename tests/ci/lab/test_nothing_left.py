@@ -22,6 +22,8 @@ from waiting import until
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.hosts.state import labs_folder, state_folder
 
+pytestmark = pytest.mark.lab
+
 KILLS = int(os.environ.get("OUTLAST_KILLS", "4"))
 LONGEST_S = {"up": 4.0, "drill": 11.0, "down": 0.9}
 DRILL = (

@@ -18,6 +18,8 @@ from outlast._internal.postgres.builds.install import find
 from outlast._internal.systems.pgpool.rest import program as rest
 from outlast._internal.systems.pgpool.system import TOOLS
 
+pytestmark = pytest.mark.lab
+
 EXAMPLES = CHECKOUT / "examples"
 SIMPLE, PRODUCTION = EXAMPLES / "pgbalancer_cluster_simple.json", EXAMPLES / "pgbalancer_cluster.json"
 

@@ -120,6 +120,7 @@ def test_shared_fixtures_are_created_once_for_any_number_of_workers(tmp_path: Pa
     (tmp_path / "pytest.ini").write_text("[pytest]\ntimeout = 60\npythonpath = tests/support\n")
     plugins = ["-p", "xdist.plugin", "-p", "pytest_timeout"]
     words = [sys.executable, "-m", "pytest", "-q", *plugins, "-n", "2", "--dist", "loadgroup", "tests"]
+    words.append(f"--basetemp={tmp_path}/tmp")  # or it would delete the directories of earlier runs
     kept = {
         name: value for name, value in os.environ.items() if not name.startswith(("PYTEST_", "OUTLAST_TESTS"))
     }

@@ -31,8 +31,8 @@ from outlast._internal.testing.simulated_cluster import BALLAST, SimulatedCluste
 
 STEPS_MAX = 500
 # A user's command has nothing to undo.
-# The faults of units need sealed hosts: drills/test_services.py.
-# An upgrade is not undone; drills/test_upgrades.py cuts a real one short.
+# The faults of units need sealed hosts: test_services.py.
+# An upgrade is not undone; test_upgrades.py cuts a real one short.
 # The faults in Kubernetes need its API server: kubernetes/test_killed.py and test_cloudnative_assess.py.
 UNDONE = [
     fault

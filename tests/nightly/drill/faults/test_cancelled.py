@@ -1,6 +1,6 @@
 """A fault is cancelled during its injection and again during its cleanup, and another process then heals it.
 
-This runs one fault of each mechanism on a real cluster. tests/quick/drill/faults/test_cancellation.py covers every
+This runs one fault of each mechanism on a real cluster. tests/ci/drill/faults/test_cancellation.py covers every
 await of the faults in memory.
 """
 

@@ -52,7 +52,7 @@ MECHANISMS = {
 """One fault of each mechanism; those of the archive have a lab of their own, in test_archive_faults.py."""
 
 ELSEWHERE = (Mechanism.CERTIFICATE, Mechanism.UPGRADE)
-"""These need other clusters: e2e/test_tls.py, drills/test_upgrades.py."""
+"""These need other clusters: test_tls.py, test_upgrades.py."""
 
 IN_CONTAINERS_TOO = ("process_kill", "host_power_off", "net_delay")
 """The faults that ``make test-all`` also runs in containers: one each for signals, power and the network."""

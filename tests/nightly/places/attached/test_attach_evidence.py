@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import pytest
-from tests.quick.places.attached import test_attach_evidence as usual
-from tests.quick.places.attached.test_attach_evidence import running as running
-from tests.quick.places.attached.test_attach_evidence import servers as servers
+from tests.ci.places.attached import test_attach_evidence as usual
+from tests.ci.places.attached.test_attach_evidence import running as running
+from tests.ci.places.attached.test_attach_evidence import servers as servers
 
 
 @pytest.mark.slow

@@ -85,6 +85,7 @@ ENDED_APP = (details("app", "exited", 1), "")
     ],
     ids=["exit-0", "exit-0-in-a-script", "crash-loop", "application-ends-first"],
 )
+@pytest.mark.usefixtures("virtual_clock")
 def test_a_node_that_fails_is_reported_with_its_own_error(
     steps: list[Any], reason: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

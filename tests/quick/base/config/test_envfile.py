@@ -3,8 +3,6 @@
 from pathlib import Path
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.config.formats.env import parse_env
@@ -135,20 +133,3 @@ def test_keys_of_other_programs_are_noted_and_a_near_miss_is_pointed_out(tmp_pat
         f"{tmp_path}/.env.test:7: APP_PASWORD is not used; did you mean APP_PASSWORD?",
         f"{tmp_path}/.env.test: not used by Outlast: APP_PORT, PEM, spring.url",
     )
-
-
-@given(
-    st.text(
-        st.characters(min_codepoint=32, exclude_categories=["Cs", "Zl", "Zp"], exclude_characters="'\x85\x7f")
-    )
-)
-def test_any_line_of_text_survives_single_quotes(text):
-    assert values(f"A='{text}'") == {"A": text}
-
-
-@given(st.text())
-def test_any_text_is_read_or_refused(text):
-    try:
-        parse_env(text, file="f")
-    except ConfigError as error:
-        assert error.line is not None

@@ -28,6 +28,8 @@ from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.checkers.fault_effects import FaultEffects
 from outlast._internal.results.history.history import Ending, History
 
+pytestmark = pytest.mark.usefixtures("virtual_clock")
+
 
 class Switch(Fault):
     """A fault that is in force on the targets in ``held``, which the test changes."""

@@ -22,6 +22,8 @@ from outlast._internal.drill.run.nemesis import Nemesis
 from outlast._internal.drill.run.plan import PlannedInjection
 from outlast._internal.lab.interfaces.base import Cluster
 
+pytestmark = pytest.mark.usefixtures("virtual_clock")
+
 SECOND_NS = int(factor() * NS_PER_S)
 """One second of test time, scaled for this machine."""
 

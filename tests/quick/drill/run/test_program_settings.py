@@ -61,6 +61,7 @@ def program_on(cluster, folder: Path, **settings):
     return WORKLOADS["command"].program_run(context, config, list(drill.workload.values()))
 
 
+@pytest.mark.usefixtures("virtual_clock")
 async def test_the_wait_after_a_fault_lasts_for_learn_even_beyond_the_downtime_limit(tmp_path: Path) -> None:
     learn_s = FAULT_AGE_S + 1
     program = program_on(lab_cluster("managed"), tmp_path, learn=learn_s)

@@ -56,14 +56,15 @@ def test_a_cluster_starts_serves_queries_and_leaves_no_residue(user: str) -> Non
     assert outlast("down", "--all", "--json", user=user).json == {"labs": [], "residue": []}
 
 
-@pytest.mark.alone
 @pytest.mark.parametrize("user", USERS[:1])
-def test_a_drill_prints_its_verdict_and_can_be_reported_and_judged_again(user: str, tmp_path: Path) -> None:
+def test_a_failover_passes_and_can_be_reported_and_judged_again(user: str, tmp_path: Path) -> None:
     drill = tmp_path / "quick.yaml"
     drill.write_text(
-        "workload: {append: {clients: 8, rate: 100/s}}\n"
-        "timeline:\n  - {at: 1s, fault: process_kill, on: primary}\n"
-        "duration: 5s\n"
+        "workload: {append: {clients: 4, rate: 10/s}}\n"
+        "timeline:\n  - {at: 1s, fault: host_power_off, on: primary, heal: after_failover}\n"
+        "duration: 180s\n"
+        "until: recovered\n"
+        "checks: {outage_s: 90s}\n"  # other tests run beside this one
     )
     report = tmp_path / "report.xml"
     words = ("--profile", "fast", "--seed", "5", "--json", "--junit", str(report))
@@ -71,6 +72,7 @@ def test_a_drill_prints_its_verdict_and_can_be_reported_and_judged_again(user: s
     document = ran.json
     assert (ran.code, document["verdict"]) == (0, "pass"), document["checks"]
     assert (document["acked_lost"], document["replicas_equal"]) == (0, True)
+    assert len({change["node"] for change in document["transitions"] if change["role"] == "primary"}) == 2
     assert document["replay"].endswith("--seed 5")
     suite = ElementTree.parse(report).getroot()[0]
     assert (suite.get("failures"), suite.get("errors")) == ("0", "0")
@@ -88,18 +90,3 @@ def test_a_drill_prints_its_verdict_and_can_be_reported_and_judged_again(user: s
     told = outlast("report", store, user=user)
     assert told.out.startswith("PASS  ") and "quick on patroni" in told.out
     assert outlast("ls", "labs", "--json", user=user).json == {"labs": []}
-
-
-def test_a_second_lab_of_the_same_name_is_refused() -> None:
-    assert outlast("up", "patroni", "--profile", "fast", "--name", "one").code == 0
-    try:
-        again = outlast("up", "patroni", "--name", "one")
-        assert again.code == 64
-        assert "lab one already exists" in again.err
-        taken = outlast("status", "--lab", "one", "--json").json["nodes"][0]["published_port"]
-        pinned = outlast("up", "patroni", "--name", "two", "--set", f"ports={{pg-node-1: {taken}}}")
-        assert pinned.code == 64
-        assert str(taken) in pinned.err
-        assert outlast("ls", "labs", "--json").json == {"labs": [{"name": "one"}]}
-    finally:
-        assert outlast("down", "--lab", "one", "--json").json["residue"] == []

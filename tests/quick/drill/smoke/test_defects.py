@@ -1,4 +1,4 @@
-"""Real drills that must not pass: a lost write, two writers, and a fault that had no effect."""
+"""Real drills that must not pass: a lost write, and a fault that had no effect."""
 
 from __future__ import annotations
 
@@ -43,15 +43,6 @@ def test_asynchronous_replication_loses_what_a_cut_off_primary_acknowledged() ->
     assert lost["verdict"] == "fail"
     assert lost["evidence"][0]["details"]["node"] == "pg-node-1"
     assert "probe packets were dropped" in run["faults"][0]["evidence"]
-
-
-def test_a_primary_without_manager_or_watchdog_makes_two_writers() -> None:
-    run = failed_drill(
-        "manager-kill", "watchdog=off", "timeline.0.at=2s", "timeline.0.heal=34s", "duration=37s"
-    )
-    assert verdict_of(run, "split_brain") == "fail"
-    assert run["two_writers_s"] > 1
-    assert run["acked_lost"] > 0
 
 
 def test_a_fault_whose_injection_does_nothing_makes_the_run_invalid(

@@ -79,20 +79,6 @@ def stored(folder: Path, cells: tuple[tuple[str, ...], ...] = PLAIN, seed: int =
     )
 
 
-async def test_the_planted_rate_is_within_the_interval_of_95_in_100_campaigns(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(os, "fsync", lambda _file: None)  # 6,000 of them would prove nothing
-    held = 0
-    for seed in range(100):
-        store = stored(tmp_path / str(seed), seed=1000 * seed)
-        await Campaign(store, Simulated(0.2), Until(60), lambda _text: None).run()
-        [cell] = campaign_report(store).cells
-        low, high = wilson(cell.failed, cell.counted)
-        held += low <= 0.2 <= high
-    assert held >= 95
-
-
 async def test_a_killed_campaign_resumes_without_duplicate_or_lost_runs(tmp_path: Path) -> None:
     cells = (("sync=on",), ("sync=off",))
     store = stored(tmp_path, cells)

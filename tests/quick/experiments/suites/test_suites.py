@@ -96,6 +96,7 @@ async def test_a_writable_old_primary_is_a_split_brain_in_an_empty_database(stag
     assert verdicts["no_split_brain"] is Verdict.FAIL
 
 
+@pytest.mark.usefixtures("virtual_clock")
 async def test_a_client_that_never_recovers_exceeds_the_longest_wait(stage, monkeypatch):
     monkeypatch.setattr("psycopg.AsyncConnection.connect", AsyncMock(side_effect=OSError))
     monkeypatch.setattr(queries, "write", AsyncMock())
