@@ -60,12 +60,12 @@ TOTALS := $(BIN)/python tests/support/record.py $(LOG)
 # A lab mostly waits, so several run at once.
 AT_ONCE ?= 3
 
-# Runs the tests in a directory. Those that measure time run afterwards, one at a time. nice would not help, because
+# Runs the tests in a directory. Those that measure time run afterwards, with the given options. nice would not help:
 # Linux may share the CPUs equally between process sessions, whatever their nice values (see "autogroup" in sched(7)).
 define with_labs
 failed=0; \
 $(LOGGED) -n $(AT_ONCE) --dist loadgroup -m "not alone$(if $(ALL),, and not slow)" $(1) || failed=1; \
-$(LOGGED) -m "alone$(if $(ALL),, and not slow)" $(1) || failed=1; \
+$(LOGGED) $(2) -m "alone$(if $(ALL),, and not slow)" $(1) || failed=1; \
 $(TOTALS) && exit $$failed
 endef
 
@@ -82,8 +82,9 @@ test: dev ## run tests/quick, which include real failovers (needs no root)
 	@rm -f $(LOG)
 	@$(LOGGED) -n $(AT_ONCE) --dist worksteal tests/quick
 
+# The timed tests of CI have small labs with light workloads, so one runs for each core.
 test-ci: lint test ## also run tests/ci: each manager, an assessment and the other main jobs (needs make systems)
-	@$(call with_labs,tests/ci)
+	@$(call with_labs,tests/ci,-n 2 --dist worksteal)
 
 test-all: test-ci ## also run tests/nightly: every system, fault and runtime; ALL=1 adds the slow ones
 	@$(call with_labs,tests/nightly)
