@@ -14,7 +14,7 @@ from outlast._internal.base.registry import installed_plugins
 from outlast._internal.base.timeout_scaling import scaled
 
 OUTLAST = "import runpy; runpy.run_module('outlast._internal.frontends.cli.main', run_name='__main__')"
-_PRELOADED = "base.config.loader experiments.suites.suite frontends.cli.output systems.patroni.system translate.importing"
+_PRELOADED = "experiments.suites.suite frontends.cli.output systems.patroni.system translate.importing"
 _CONTEXT = multiprocessing.get_context("forkserver")
 _CONTEXT.set_forkserver_preload(["pytest", *(f"outlast._internal.{name}" for name in _PRELOADED.split())])
 
