@@ -1,6 +1,6 @@
 """The commands of the manual work as written. tests/support/manual.py takes them from the pages.
 
-These are the first tutorial and the commands that need no lab.
+These are the commands that need no lab.
 """
 
 from __future__ import annotations
@@ -11,7 +11,6 @@ import pytest
 from manual import (
     GUIDES,
     README,
-    TUTORIALS,
     ExampleBlock,
     ExampleFile,
     ManualReader,
@@ -31,8 +30,3 @@ def test_the_commands_that_need_no_lab_work(page: Path, tmp_path: Path) -> None:
         step if isinstance(step, ExampleFile) else ExampleBlock(tuple(filter(is_offline, step.commands)))
         for step in examples(page)
     )
-
-
-@pytest.mark.lab
-def test_the_first_tutorial_works(tmp_path: Path) -> None:
-    ManualReader(tmp_path, accepts_overload=True).follow(examples(TUTORIALS[0]))

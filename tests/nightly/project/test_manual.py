@@ -172,3 +172,8 @@ def test_the_guide_to_existing_clusters_works_over_ssh(
             reader.follow(without_faults)
             add_ssh_access(tmp_path / "orders.yaml", cluster, apis, tmp_path / "ssh_config")
             reader.follow([with_faults])
+
+
+@pytest.mark.lab
+def test_the_first_tutorial_works(tmp_path: Path) -> None:
+    ManualReader(tmp_path, accepts_overload=True).follow(examples(TUTORIALS[0]))

@@ -54,7 +54,7 @@ def adapted_workload(old: Any) -> Workload:
     bases = {Routed: RoutedWorkload, OwnProgram: ProgramWorkload, Consumed: ConsumedWorkload}
     new: Workload = next((base for shape, base in bases.items() if isinstance(old, shape)), SqlWorkload)()
     inherited = {name for name in dir(Workload) if getattr(type(old), name, None) is getattr(Workload, name)}
-    inherited -= {name for name in vars(SqlDefaults) if declares(old, name)}
+    inherited -= {name for name in SqlDefaults.__annotations__ if declares(old, name)}
     own = {name: getattr(old, name) for name in dir(old) if name[0] != "_" and name not in inherited}
     vars(new).update(own, parameters=untyped(old.params), __module__=old.__module__)
     if isinstance(old, Routed) and isinstance(old, Restricted):

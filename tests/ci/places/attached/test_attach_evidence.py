@@ -111,7 +111,7 @@ def test_a_manager_is_given_only_a_proven_target(
     manager.switchover.assert_awaited_once_with(primary, standby)
 
 
-@pytest.mark.parametrize("encoding", ["SQL_ASCII"])
+@pytest.mark.parametrize("encoding", ["SQL_ASCII", "LATIN1", "EUC_JP", "WIN1251", "EUC_TW", "UTF8"])
 def test_any_encoding_and_date_style(
     servers: PlainServers, encoding: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

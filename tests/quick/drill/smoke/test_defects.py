@@ -37,7 +37,7 @@ def verdict_of(run: Any, name: str) -> str:
 
 
 def test_asynchronous_replication_loses_what_a_cut_off_primary_acknowledged() -> None:
-    run = failed_drill("primary-partition", "timeline.0.at=2s", "timeline.0.heal=32s", "duration=35s")
+    run = failed_drill("primary-partition", "timeline.0.at=2s", "timeline.0.heal=after_failover")
     assert run["acked_lost"] > 0
     lost = next(check for check in run["checks"] if check["name"] == "lost_writes")
     assert lost["verdict"] == "fail"

@@ -139,8 +139,10 @@ def test_findings_are_json() -> None:
 
 EXAMPLES = 300
 _VALUES = st.recursive(
-    st.none() | st.integers(-3, 3) | st.text("ab", max_size=2) | st.booleans(),
-    lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.text("ab", max_size=1), inner, max_size=2),
+    st.none() | st.integers(-3, 3) | st.sampled_from(["", "a", "b", "ab"]) | st.booleans(),
+    lambda inner: (
+        st.lists(inner, max_size=3) | st.dictionaries(st.sampled_from(["", "a", "b"]), inner, max_size=2)
+    ),
     max_leaves=6,
 )
 _FUNCTIONS = ["read", "write", "cas", "add", "txn", "append", "get", "enqueue", "dequeue", "drain", "acquire"]

@@ -75,7 +75,8 @@ def test_error_names_the_line(text: str, line: int) -> None:
         read_forms(text, "h.edn")
 
 
-@given(st.text(alphabet='{}[]()#_:"\\;^ \n01a-', max_size=40))
+# st.text would first spend seconds on tables of all of Unicode.
+@given(st.lists(st.sampled_from('{}[]()#_:"\\;^ \n01a-'), max_size=40).map("".join))
 def test_any_text_is_read_or_refused(text: str) -> None:
     with contextlib.suppress(OutlastError):
         read_forms(text)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cache
 from typing import Final, Literal
 
 from pydantic import TypeAdapter, ValidationError
@@ -472,6 +473,11 @@ def dump_facts(facts: ClusterFacts) -> bytes:
     return TypeAdapter(ClusterFacts).dump_json(facts, indent=2) + b"\n"
 
 
+@cache
+def _facts_adapter() -> TypeAdapter[ClusterFacts]:
+    return TypeAdapter(ClusterFacts)
+
+
 def load_facts(text: str, file: str) -> ClusterFacts:
     """Parse the text of ``facts.json``. Raises ConfigError."""
     try:
@@ -481,7 +487,7 @@ def load_facts(text: str, file: str) -> ClusterFacts:
                 file=file,
                 hint="upgrade Outlast",
             )
-        return TypeAdapter(ClusterFacts).validate_json(text)
+        return _facts_adapter().validate_json(text)
     except ValidationError as error:
         first = error.errors()[0]
         raise ConfigError(
