@@ -109,7 +109,7 @@ release-check: dev ## run the shipped drills, suites and guides, and assess each
 proof: dev ## run the slow tests, and the randomised tests with many more cases (takes hours)
 	@$(PYTEST) -m slow tests/nightly
 	@OUTLAST_ORACLE_HISTORIES=100000 $(PYTEST) -n 2 --timeout 0 tests/ci/results/oracle
-	@OUTLAST_EXAMPLES=3000 $(PYTEST) -n 2 --timeout 0 tests/ci/base/config/test_loader_properties.py
+	@OUTLAST_EXAMPLES=3000 $(PYTEST) -n 2 --timeout 0 tests/nightly/base/config/test_loader_properties.py
 	@OUTLAST_KILLS=200 $(PYTEST) tests/ci/lab/test_nothing_left.py
 
 flakes: dev ## repeat a test and report its failure rate: make flakes TEST=tests/…::test_name N=50
