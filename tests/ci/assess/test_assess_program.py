@@ -38,7 +38,7 @@ def assess(folder, monkeypatch, key: str, *arguments: str):
         user="ordinary",
         timeout_s=500,
     )
-    assert {path.name for path in tmp_path.iterdir()} == {"app.py", "state"}
+    assert {path.name for path in folder.iterdir()} == {"app.py", "state"}
     return done
 
 

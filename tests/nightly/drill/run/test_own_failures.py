@@ -125,7 +125,7 @@ async def test_the_server_of_a_cdc_subscriber_is_supervised(run):
             host = up.cluster.lab.hosts[CLIENT_HOST]
             await PostgresServer(host, postgres_of(spec)).stop(30, "immediate")
 
-        workload = "{cdc: {clients: 2, rate: 20/s, subscriber: true}}"
+        workload = "{cdc: {clients: 2, rate: 20/s, subscriber: 1}}"
         result = await disturbed(run, up.cluster, workload, stop_the_server)
     assert_invalid(result, "CDC ")
 
