@@ -33,7 +33,7 @@ _OFFERED = {
     "OutlastError": "outlast._internal.base.errors",
 }
 
-sys.meta_path.append(MovedModuleFinder())
+sys.meta_path.insert(0, MovedModuleFinder())
 
 
 def __getattr__(name: str) -> object:

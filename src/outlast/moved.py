@@ -6,8 +6,8 @@ import sys
 from collections.abc import Iterator, Sequence
 from functools import cache
 from importlib import import_module
-from importlib.machinery import ModuleSpec
-from types import CodeType, ModuleType, SimpleNamespace
+from importlib.machinery import ModuleSpec, PathFinder
+from types import CodeType, ModuleType
 from typing import Any
 
 _ROOT = "outlast._internal"
@@ -55,11 +55,21 @@ def _holders(old: str) -> Iterator[object]:
     for location in _locations(old):
         if "=" in location:
             former, _, current = location.partition("=")
-            yield SimpleNamespace(**{former: getattr(module, current)})
+            yield _alias(former, module, current)
         else:
             path, _, attribute = location.partition(":")
             module = import_module(path)
             yield getattr(module, attribute) if attribute else module
+
+
+def _alias(former: str, module: object, current: str) -> object:
+    """Return an object whose attribute ``former`` reads, replaces and deletes a module's attribute ``current``."""
+    attribute = property(
+        lambda _self: getattr(module, current),
+        lambda _self, value: setattr(module, current, value),
+        lambda _self: delattr(module, current),
+    )
+    return type("Alias", (), {former: attribute})()
 
 
 class _ForwardingModule(ModuleType):
@@ -115,7 +125,10 @@ def moved_names(module: str) -> Any:
 
 
 class MovedModuleFinder:
-    """An import hook for old module names. Python consults it only after it has found no file for a module.
+    """An import hook for old module names.
+
+    It comes before Python's own finder. An upgrade can leave an old directory that holds only ``__pycache__``, and
+    Python would import that as an empty package.
 
     A module that moved in one piece is the same object under both names. For a package, or a module that was
     split, the old name forwards to the new modules.
@@ -123,7 +136,10 @@ class MovedModuleFinder:
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
         """Return a module spec for an old module name, or None for any other name."""
-        if not name.startswith("outlast.") or name.startswith(_ROOT) or not (locations := _locations(name)):
+        if not name.startswith("outlast.") or name.startswith(_ROOT):
+            return None
+        on_disk = PathFinder.find_spec(name, path)
+        if (on_disk and on_disk.origin) or not (locations := _locations(name)):
             return None
         new = _spec(locations[0].partition(":")[0])
         is_package = new is not None and new.submodule_search_locations is not None
@@ -141,6 +157,7 @@ class MovedModuleFinder:
         """Import an old module's successor, and put it in the old module's place if it has all the names."""
         name = module.__name__
         first = next(_holders(name))
+        module.__doc__ = first.__doc__
         if len(_locations(name)) == 1 and isinstance(first, ModuleType) and not hasattr(module, "__path__"):
             sys.modules[name] = first
 
@@ -150,6 +167,11 @@ class MovedModuleFinder:
             f"import runpy; runpy.run_module({_locations(name)[0]!r}, run_name='__main__', alter_sys=True)"
         )
         return compile(source, name, "exec")
+
+    def get_data(self, path: str) -> bytes:
+        """Let ``pkgutil.get_data`` read an old package's data file."""
+        with open(path, "rb") as file:  # noqa: PTH123
+            return file.read()
 
     def get_resource_reader(self, name: str) -> object:
         """Let ``importlib.resources`` find an old package's data files."""

@@ -11,4 +11,7 @@ from outlast._internal.frontends.api import attached as attached
 from outlast._internal.frontends.api import cluster as cluster
 from outlast.moved import keep_released_names
 
+FoundCluster = DsnCluster
+"""The name of ``DsnCluster`` in earlier releases."""
+
 keep_released_names(__name__)

@@ -1,6 +1,7 @@
 """Every module of a release can be imported under its old name."""
 
 import pickle
+import pkgutil
 import subprocess
 import sys
 from importlib import import_module
@@ -84,6 +85,21 @@ def test_an_old_package_still_leads_to_its_modules_and_data_files():
         == ""
     )
     assert files("outlast.plugins.patroni").joinpath("presets/patroni.yaml").is_file()
+    assert b"system: patroni" in pkgutil.get_data("outlast.plugins.patroni", "presets/patroni.yaml")
+
+
+def test_a_directory_that_an_upgrade_left_behind_does_not_hide_an_old_package(tmp_path):
+    (tmp_path / "config/__pycache__").mkdir(parents=True)
+    code = "import outlast, sys; outlast.__path__.append(sys.argv[1]); from outlast.config import ClusterSpec"
+    assert python("-c", code, tmp_path).stderr == ""
+
+
+def test_a_patch_of_a_renamed_function_takes_effect_and_is_undone():
+    health = import_module("outlast._internal.lab.clusters.health")
+    original = health.wait_until_healthy
+    with patch("outlast.clusters.health.wait_until_whole") as fake:
+        assert health.wait_until_healthy is fake
+    assert health.wait_until_healthy is original
 
 
 def test_a_module_that_never_existed_is_not_found():
