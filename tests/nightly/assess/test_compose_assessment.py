@@ -113,8 +113,13 @@ def test_the_printed_commands_fix_the_running_project_and_keep_its_volumes() -> 
         assert "live.yml, with which the project was started" in " ".join(done.out.split()), (
             done.out + done.err
         )
+        build, check, recreate, edit = (
+            line for line in done.out.splitlines() if line.strip().startswith("cd ")
+        )
+        subprocess.run(["sh", "-c", build.replace("SERVICE", "db1")], cwd="/", check=True)
+        checked = subprocess.getoutput(check.replace("SERVICE", "db1"))
+        assert "Running" in checked and "Recreate" not in checked
         apply_patch(done.out)
-        recreate, edit = (line for line in done.out.splitlines() if line.strip().startswith("cd "))
         subprocess.run(["sh", "-c", recreate.replace("SERVICE", "db1")], cwd="/", check=True)
         until(lambda: "failsafe_mode: true" in in_db1("cat /tmp/node.yml"), "the patched file")
         subprocess.run(["sh", "-c", edit], cwd="/", check=True)

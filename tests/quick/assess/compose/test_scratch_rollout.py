@@ -36,9 +36,11 @@ def rollout(*containers: dict[str, str]) -> Rollout:
 def test_all_commands_name_the_tested_files_after_a_caution() -> None:
     unrelated = container("blog", "compose.yml", "/srv/blog")
     fix = ProjectFix(diffs=[ConfigChange("start.sh", "")], dynamic={("ttl",): 20}, rollout=rollout(unrelated))
-    (caution, _), (_, check), (_, recreate), (_, edit) = steps_of(fix.changes())
+    (caution, _), (_, build), (_, check), (_, recreate), (_, edit) = steps_of(fix.changes())
     compose = "cd /srv/shop && docker compose -f compose.yml -f test.yml"
     assert "remove any that you wrote only for this test" in caution
+    assert caution.startswith("(first)")
+    assert build == f"{compose} build SERVICE"
     assert check == f"{compose} --dry-run up -d --no-deps SERVICE"
     assert recreate == f"{compose} up -d --build --force-recreate --no-deps SERVICE"
     assert edit == f"{compose} exec SERVICE patronictl edit-config --force -s ttl=20"

@@ -28,14 +28,16 @@ from outlast._internal.places.as_written.section import facts_of
 from outlast._internal.places.as_written.steps.patroni import changed_keys, edit_config_options
 from outlast._internal.places.attached.containers.programs import patronictl_command
 from outlast._internal.postgres.editing.diff import unified_diff
+from outlast._internal.postgres.editing.editor import FIRST
 from outlast._internal.postgres.editing.parameters import NEED_RESTART
 from outlast._internal.results.history.assessment import ConfigChange
-from outlast._internal.translate.compose.steps import dry_run_step
+from outlast._internal.translate.compose.steps import ONE_AT_A_TIME, dry_run_step
 
 _REDEPLOY: Final = (
     "(untested) Check that the data is on volumes. "
-    "Then rebuild and recreate each changed container, standbys first"
+    f"Then rebuild and recreate each changed container, standbys first. {ONE_AT_A_TIME}"
 )
+_BUILD: Final = f"{FIRST} Build the unedited project, so that the dry run notices if its image has changed"
 _RECREATE: Final = ("up", "-d", "--build", "--force-recreate", "--no-deps", "SERVICE")
 _NOT_BUILT: Final = (
     "The patch did not reach Patroni's file in the copy, as happens if Compose does not build the image. Its "
@@ -80,8 +82,9 @@ class ProjectFix:
         """Return the diffs of the project's files, followed by the steps with which the user rolls the fix out."""
         steps = [_NOT_BUILT] if self.misses_image else []
         if self.diffs or self.dynamic:
-            steps += self.rollout.cautions
+            steps += (text if text.startswith(FIRST) else f"{FIRST} {text}" for text in self.rollout.cautions)
         if self.diffs:
+            steps.append(f"{_BUILD}: {self.rollout.command('build', 'SERVICE')}")
             steps.append(dry_run_step(self.rollout.command))
             steps.append(f"{_REDEPLOY}: {self.rollout.command(*_RECREATE)}")
         if self.dynamic:

@@ -12,11 +12,16 @@ from outlast._internal.base.config.importers.base import Source
 from outlast._internal.deployment.compose.long_form import as_mapping
 from outlast._internal.deployment.formats.yaml_editing import with_values
 from outlast._internal.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value
-from outlast._internal.translate.compose.steps import FIND_OPTIONS, dry_run_step, placeholder_command
+from outlast._internal.translate.compose.steps import (
+    FIND_OPTIONS,
+    ONE_AT_A_TIME,
+    dry_run_step,
+    placeholder_command,
+)
 
 _PRECAUTIONS: Final = (
-    "Check that the data is on a volume. Recreate each database container, standbys first. Recreating the primary "
-    "stops writes and can cause a failover, so switch over before that"
+    "Check that the data is on a volume. Recreate each database container, standbys first. "
+    f"{ONE_AT_A_TIME}. Recreating the primary stops writes and can cause a failover, so switch over before that"
 )
 RECREATE: Final = (
     f"{_PRECAUTIONS}: {placeholder_command('up', '-d', '--force-recreate', '--no-deps', 'SERVICE')}"

@@ -13,6 +13,7 @@ FIND_OPTIONS: Final = (
     "options, if any. Use them in the same directory and with the same variables as then. The labels of a container "
     "show the project name and the files: docker inspect CONTAINER | grep com.docker.compose.project"
 )
+ONE_AT_A_TIME: Final = "Go on to the next only when it has kept its data and has rejoined"
 
 
 def placeholder_command(*arguments: str) -> str:
@@ -28,7 +29,7 @@ def dry_run_step(command: Callable[..., str]) -> str:
     """
     return (
         f"{FIRST} Before you edit any file, check that this dry run reports only Running for each service, and stay "
-        "in that shell. If it reports anything else, stop. The directory, options, variables, files or image then "
-        "differ from those of the container, and recreating it can lose its data: "
+        "in that shell. If it reports anything else or asks a question, stop. The directory, options, variables, "
+        "files or image then differ from those of the container, and recreating it can lose its data: "
         f"{command('--dry-run', 'up', '-d', '--no-deps', 'SERVICE')}"
     )
