@@ -57,17 +57,6 @@ def test_loops_that_stall_together_count_once_and_fail_after_five_seconds(superv
         assert check_for(supervisor, 3) == "Outlast's first stalled for 5 s"
 
 
-def test_a_short_stall_is_a_failure_only_if_a_fault_was_injected_during_it(supervisor, config):
-    before_ns = now_ns()
-    with Heartbeat(config.ops_folder, "worker").running():
-        during_ns = now_ns()
-        check_for(supervisor, 2)
-    supervisor.require_load_at([before_ns, now_ns()])
-    assert supervisor.failure == ""
-    supervisor.require_load_at([during_ns])
-    assert supervisor.failure == "Outlast's worker stalled for 2.0 s while a fault was injected"
-
-
 def test_overlapping_stalls_count_until_the_last_one_ends(supervisor, config):
     first = Heartbeat(config.ops_folder, "first")
     with first.running():
@@ -75,10 +64,7 @@ def test_overlapping_stalls_count_until_the_last_one_ends(supervisor, config):
         with Heartbeat(config.ops_folder, "second").running():
             check_for(supervisor, 1)
             first.beat(deadline_ns(600))
-            injected_ns = now_ns()
             check_for(supervisor, 1)
-    supervisor.require_load_at([injected_ns])
-    assert supervisor.failure == "Outlast's second stalled for 2.2 s while a fault was injected"
     assert [stall.length_s for stall in supervisor.stalls] == [3.5]
 
 

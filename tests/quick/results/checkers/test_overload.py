@@ -82,6 +82,14 @@ def test_a_short_stall_of_the_load_excuses_only_its_own_length(limit_s, verdict)
     assert judged(Outage(limit=limit_s).check(OUT, 0), lateness).verdict == verdict
 
 
+@pytest.mark.parametrize(
+    ("ended_s", "verdict"), [(2, "pass"), (2.8, "invalid"), (3.2, "invalid"), (5, "pass")]
+)
+def test_a_fault_that_strikes_a_stalled_load_proves_nothing(ended_s, verdict):
+    history = replace(OUT, lateness=replace(QUIET, stalls=((s(ended_s), 0.5),)))
+    assert AsPlanned().check(history, 0).verdict == verdict
+
+
 def test_a_machine_that_was_busy_at_another_time_excuses_no_outage() -> None:
     assert judged(Outage(limit=3).check(OUT, 0), watched(0.95, quiet_until=11)).verdict is Verdict.FAIL
 

@@ -222,7 +222,6 @@ async def run_loop(subject: Subject, driver: RunDriver, say: Progress) -> RunRes
 
 def _supervised(record: RunRecord, supervisor: RunSupervisor, subject: Subject) -> RunRecord:
     """Return the record with what the supervisor saw. If a part of Outlast failed, store the logs."""
-    supervisor.require_load_at(fault.started_ns for fault in record.faults)
     if supervisor.failure:
         store_own_logs(supervisor, subject.folder, subject.secrets())
     # On average, a stall begins half a tick before it is seen, and ends half a tick after it was last seen.

@@ -18,7 +18,7 @@ import contextlib
 import logging
 import signal
 import traceback
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextvars import ContextVar, copy_context
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -33,8 +33,6 @@ from outlast._internal.results.history.heartbeat import CRASHED, FINISHED, read_
 
 TICK_S: Final = 0.25
 """How often the parts are checked. A loop has stalled if the same heartbeat is overdue at two ticks."""
-INJECTION_STALL_S_MIN: Final = 1.0
-"""The shortest stall that makes a run invalid if a fault is injected during it."""
 HEARTBEAT_TIMEOUT_S: Final = 5.0
 """The length of a stall at which a worker's loop has failed."""
 PROGRESS_TIMEOUT_S: Final = 30.0
@@ -88,7 +86,6 @@ class RunSupervisor:
         self._failed = asyncio.Event()
         self._progress: dict[asyncio.Task[None], _TaskProgress] = {}
         self._delays: dict[str, Stall] = {}
-        self._unmerged_stalls: list[Stall] = []
 
     @contextlib.asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
@@ -131,13 +128,6 @@ class RunSupervisor:
         self.failure = self.failure or f"Outlast's {name} {event}"
         self._failed.set()
 
-    def require_load_at(self, injections_ns: Iterable[int]) -> None:
-        """Record a failure if a loop was stalled when a fault was injected, because no write was then at risk."""
-        for at_ns in injections_ns:
-            for stall in self._unmerged_stalls:
-                if stall.length_s >= INJECTION_STALL_S_MIN and stall.start_ns <= at_ns <= stall.end_ns:
-                    self.fail(stall.name, f"stalled for {stall.length_s:.1f} s while a fault was injected")
-
     def add_task(self, task: asyncio.Task[None], progress: _TaskProgress | None) -> None:
         """Supervise a task. Use ``supervised_task`` to create one."""
         if progress is not None:
@@ -173,8 +163,6 @@ class RunSupervisor:
 
     def _record_stall(self, stall: Stall) -> None:
         """Record one more tick of a stall. A tick counts once, however many loops are stalled in it."""
-        if stall.length_s == TICK_S:
-            self._unmerged_stalls.append(stall)
         if not self.stalls or self.stalls[-1].end_ns < stall.start_ns:
             self.stalls.append(replace(stall))
         elif self.stalls[-1].end_ns < stall.end_ns:

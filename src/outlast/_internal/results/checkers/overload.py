@@ -198,7 +198,8 @@ def _late_before_healing(
     if not healings_ns:
         return ""
     healing_ns = min(healings_ns)
-    if not too_busy(overload.lateness, faults, overload.since_ns, healing_ns, PAD_NS):
+    has_stalled = overload.lateness.stalled_s(overload.since_ns, healing_ns) > 0
+    if not has_stalled and not too_busy(overload.lateness, faults, overload.since_ns, healing_ns, PAD_NS):
         return "the machine was not overloaded until the limit had passed and the fault was healed"
     until_healing = replace(outage, value=outage.limit + (healing_ns - limit_ns) / NS_PER_S)
     why = unexplained(until_healing, replace(overload, until_ns=healing_ns), None)
@@ -267,8 +268,8 @@ def figures(
 class AsPlanned:
     """Checks that the machine kept up with the plan.
 
-    The verdict is ``invalid`` if a fault was injected too late, or if the machine was overloaded and too many
-    operations were not sent because every client was busy.
+    The verdict is ``invalid`` if a fault was injected too late or during a stall of the load, or if the machine
+    was overloaded and too many operations were not sent because every client was busy.
     """
 
     name: ClassVar[str] = "as_planned"
@@ -285,6 +286,12 @@ class AsPlanned:
             wrong.append(
                 f"a fault was injected {lateness.fault_late_s:.1f} s late (limit {FAULT_LATE_S_MAX:g} s)"
             )
+        for fault in history.faults:
+            if stalled_s := lateness.stalled_s(fault.started_ns - PAD_NS // 2, fault.started_ns):
+                wrong.append(
+                    f"the load stalled for {stalled_s:.1f} s as {fault.fault} was injected, "
+                    "so no write was at risk"
+                )
         if unsent > UNSENT_SHARE_MAX and reason:
             wrong.append(
                 f"{unsent:.0%} of the operations were not sent because every client was busy (limit "
