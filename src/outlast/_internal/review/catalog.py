@@ -28,10 +28,12 @@ def all_checks() -> tuple[RuleCheck, ...]:
     return tuple(check for name in sorted(packages) for check in _checks_in(packages[name]))
 
 
-def _checks_in(package: str) -> Iterator[RuleCheck]:
-    for module in pkgutil.walk_packages(import_module(package).__path__, f"{package}."):
-        members = vars(import_module(module.name)).values()
-        yield from (member for member in members if isinstance(member, RuleCheck))
+def _checks_in(name: str) -> Iterator[RuleCheck]:
+    """Yield the checks in a module, or in a package and all its modules."""
+    module = import_module(name)
+    yield from (member for member in vars(module).values() if isinstance(member, RuleCheck))
+    for inner in pkgutil.iter_modules(getattr(module, "__path__", []), f"{name}."):
+        yield from _checks_in(inner.name)
 
 
 @cache

@@ -171,7 +171,7 @@ def test_a_fault_cuts_its_links_over_ipv6_and_no_others(
     assert reached == set(reachable)
 
 
-@pytest.mark.parametrize(("fault", "module"), [("net_partition", "network"), ("host_frozen", "_silence")])
+@pytest.mark.parametrize(("fault", "module"), [("net_partition", "network"), ("host_frozen", "silence")])
 def test_a_fault_that_leaves_ipv6_open_is_ineffective(
     site: Site, fault: str, module: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

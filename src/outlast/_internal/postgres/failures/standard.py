@@ -157,7 +157,7 @@ class FailureCatalog:
             yield self.reader_blocks_promotion(self.standbys[0].name)
 
     def supports(self, name: str) -> bool:
-        """Return whether to test the extra failure scenario ``name`` (see ``_failures.selection``) with this manager.
+        """Return whether to test the extra failure scenario ``name`` (see ``failures.selection``) with this manager.
 
         A scenario is tested only where it is known to give a correct verdict.
         """
