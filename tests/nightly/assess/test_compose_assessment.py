@@ -117,7 +117,7 @@ def test_the_printed_commands_fix_the_running_project_and_keep_its_volumes() -> 
             line for line in done.out.splitlines() if line.strip().startswith("cd ")
         )
         subprocess.run(["sh", "-c", build.replace("SERVICE", "db1")], cwd="/", check=True)
-        checked = subprocess.getoutput(check.replace("SERVICE", "db1"))
+        checked = subprocess.check_output(["sh", "-c", check.replace("SERVICE", "db1") + " 2>&1"], text=True)
         assert "Running" in checked and "Recreate" not in checked
         apply_patch(done.out)
         subprocess.run(["sh", "-c", recreate.replace("SERVICE", "db1")], cwd="/", check=True)

@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Mapping
 from typing import Any, Final
 from urllib.parse import quote
 
+from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config.cluster import ServiceSpec
+from outlast._internal.base.timeout_scaling import scaled_deadline_ns
 from outlast._internal.lab.clusters.diagnosis import CheckState, Problem
 from outlast._internal.lab.interfaces import http
 from outlast._internal.lab.interfaces.base import Cluster, ClusterView
 from outlast._internal.monitoring import prometheus
 
 LOOK_TIMEOUT_S: Final = 3.0
+_DISCOVERY_TIMEOUT_S: Final = 12.0
+"""Prometheus discovers targets, and applies them, at intervals of 5 s."""
 _SAMPLES: Final = 'count by (job) ({job!="", __name__!~"up|scrape_.*"})'
 """A PromQL query for the number of series in each job.
 
@@ -43,7 +48,7 @@ async def dashboards(cluster: Cluster, _view: ClusterView) -> list[Problem]:
 async def _prometheus(cluster: Cluster, service: ServiceSpec) -> list[Problem]:
     logs = f"outlast logs {service.name}"
     try:
-        asked = await _ask(cluster, service, "/api/v1/targets?state=active")
+        asked = await _targets(cluster, service)
         samples = await _ask(cluster, service, f"/api/v1/query?query={quote(_SAMPLES)}")
     except (OSError, ValueError) as error:
         return [
@@ -79,6 +84,16 @@ async def _prometheus(cluster: Cluster, service: ServiceSpec) -> list[Problem]:
                 )
             )
     return wrong
+
+
+async def _targets(cluster: Cluster, service: ServiceSpec) -> Mapping[str, Any]:
+    """Return Prometheus's targets. If it has none, wait for them, because it may have just started."""
+    deadline = scaled_deadline_ns(_DISCOVERY_TIMEOUT_S)
+    while True:
+        targets = await _ask(cluster, service, "/api/v1/targets?state=active")
+        if targets.get("activeTargets") or now_ns() > deadline:
+            return targets
+        await asyncio.sleep(0.5)
 
 
 async def _ask(cluster: Cluster, service: ServiceSpec, path: str) -> Mapping[str, Any]:
