@@ -54,8 +54,17 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
     builds: tuple[str, ...] = ()
     examinations: Mapping[str, Examination] = {}
 
-    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
+    def unavailable_reason(self, subject: ClusterSpec, /) -> str | None:
         """Return why the service cannot run with this cluster on this machine, or None if it can."""
+        return None
+
+    def available(
+        self, subject: ClusterSpec | None = None, /, *, spec: ClusterSpec | None = None
+    ) -> str | None:
+        """The older name of ``unavailable_reason``. Release 0.2 passed the cluster as ``spec``.
+
+        This is only the default. A subclass that overrides either name gets its override under both.
+        """
         return None
 
     def illegal(self, spec: ClusterSpec) -> str | None:
