@@ -34,8 +34,9 @@ from outlast._internal.results.history.assessment import ConfigChange
 from outlast._internal.translate.compose.steps import ONE_AT_A_TIME, dry_run_step
 
 _REDEPLOY: Final = (
-    "(untested) Check that the data is on volumes. "
-    f"Then rebuild and recreate each changed container, standbys first. {ONE_AT_A_TIME}"
+    "(untested) Check that the data is on volumes. If it is not, stop, because recreating a container erases it. "
+    f"Rebuild and recreate each changed container, standbys first. {ONE_AT_A_TIME}. "
+    "Switch over before you recreate the primary"
 )
 _BUILD: Final = f"{FIRST} Build the unedited project, so that the dry run notices if its image has changed"
 _RECREATE: Final = ("up", "-d", "--build", "--force-recreate", "--no-deps", "SERVICE")
