@@ -90,6 +90,20 @@ def test_a_fault_that_strikes_a_stalled_load_proves_nothing(ended_s, verdict):
     assert AsPlanned().check(history, 0).verdict == verdict
 
 
+@pytest.mark.parametrize(("successor", "verdict"), [("a", "pass"), ("b", "invalid")])
+def test_a_later_stall_under_a_fault_can_hide_the_losses_of_a_failover(successor, verdict):
+    history = replace(
+        OUT,
+        faults=(replace(fault(3), healing_ns=s(9)),),
+        observations=(
+            NodeObservation(s(0), "a", "node", "primary", 1, 0),
+            NodeObservation(s(8), successor, "node", "primary", 2, 0),
+        ),
+        lateness=replace(QUIET, stalls=((s(8), 3.0),)),
+    )
+    assert AsPlanned().check(history, 0).verdict == verdict
+
+
 def test_a_machine_that_was_busy_at_another_time_excuses_no_outage() -> None:
     assert judged(Outage(limit=3).check(OUT, 0), watched(0.95, quiet_until=11)).verdict is Verdict.FAIL
 

@@ -8,6 +8,7 @@ refused clients. A check stays failed if those refusals are enough to exceed the
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
@@ -264,6 +265,23 @@ def figures(
     }
 
 
+def _stalls_under_faults(history: History, lateness: Lateness) -> Iterator[str]:
+    """Describe each stall of the load at a time when its writes could have been lost.
+
+    Any stall counts while a fault is being injected. If the run had a failover, so do stalls that add up to
+    ``LAG_S_MAX`` while the fault lasts.
+    """
+    primaries = {
+        seen.node for seen in history.observations if seen.source == "node" and seen.role == "primary"
+    }
+    for fault in history.faults:
+        since_ns, injected_ns = fault.started_ns - PAD_NS // 2, fault.started_ns + PAD_NS
+        ended_ns = fault.healing_ns or fault.end_ns or history.end_ns
+        stalled_s = lateness.stalled_s(since_ns, max(injected_ns, ended_ns))
+        if lateness.stalled_s(since_ns, injected_ns) or (len(primaries) > 1 and stalled_s >= LAG_S_MAX):
+            yield f"the load stalled for {stalled_s:.1f} s during {fault.fault}, so fewer writes were at risk"
+
+
 @dataclass(frozen=True, slots=True)
 class AsPlanned:
     """Checks that the machine kept up with the plan.
@@ -286,12 +304,7 @@ class AsPlanned:
             wrong.append(
                 f"a fault was injected {lateness.fault_late_s:.1f} s late (limit {FAULT_LATE_S_MAX:g} s)"
             )
-        for fault in history.faults:
-            if stalled_s := lateness.stalled_s(fault.started_ns - PAD_NS // 2, fault.started_ns):
-                wrong.append(
-                    f"the load stalled for {stalled_s:.1f} s as {fault.fault} was injected, "
-                    "so no write was at risk"
-                )
+        wrong += _stalls_under_faults(history, lateness)
         if unsent > UNSENT_SHARE_MAX and reason:
             wrong.append(
                 f"{unsent:.0%} of the operations were not sent because every client was busy (limit "
