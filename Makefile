@@ -82,9 +82,9 @@ test: dev ## run tests/quick, which include real failovers (needs no root)
 	@rm -f $(LOG)
 	@$(LOGGED) -n $(AT_ONCE) --dist worksteal tests/quick
 
-# The timed tests of CI have small labs with light workloads, so one runs for each core.
+# The timed tests of CI have small labs with light workloads, so two run at once, unless AT_ONCE is 1.
 test-ci: lint test ## also run tests/ci: each manager, an assessment and the other main jobs (needs make systems)
-	@$(call with_labs,tests/ci,-n 2 --dist worksteal)
+	@$(call with_labs,tests/ci,-n $(if $(filter 0 1,$(AT_ONCE)),0,2) --dist worksteal)
 
 test-all: test-ci ## also run tests/nightly: every system, fault and runtime; ALL=1 adds the slow ones
 	@$(call with_labs,tests/nightly)
