@@ -119,6 +119,14 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """Return whether the cluster's server is installed on this machine. If not, ``prepare`` may download it."""
         return True
 
+    async def check_startable(self, spec: ClusterSpec) -> None:
+        """Raise ConfigError or UnavailableError if the cluster is sure not to start.
+
+        The check takes a few seconds at most, downloads nothing and leaves nothing behind. A missing program is no
+        obstacle if ``prepare`` can fetch it. By default, nothing is checked.
+        """
+        return
+
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
         """Obtain what the cluster needs before its lab is created in ``folder``, and return the spec to deploy."""
         return spec
