@@ -5,7 +5,7 @@ from __future__ import annotations
 import fnmatch
 import hashlib
 import re
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from functools import lru_cache
 from ipaddress import IPv4Interface
 from posixpath import basename
@@ -35,6 +35,8 @@ next to the ``hosts`` file.
 VERSIONS_FILE: Final = "versions.txt"
 """The name of the file that lists the version of each program on each host. It is next to the ``hosts`` file."""
 COLLECTED_PRESET: Final = "/etc/systemd/system-preset/50-collected.preset"
+_REMARKS: Final = ("differences", "gaps", "unreadable", "unused")
+"""The fields of a ``Stack`` that only report on it. No setting depends on them."""
 
 
 class PlacementLimitError(ConfigError):
@@ -192,9 +194,18 @@ class Stack:
         if difference not in self.differences:
             self.differences.append(difference)
 
+    def state(self) -> object:
+        """Return a value that equals an earlier one only if the hosts, their files and the settings are unchanged."""
+        return _field_values(self), [(id(host), _field_values(host)) for host in self.hosts]
+
     def digest(self) -> str:
         """Return a short hash of the user's files and the observed facts."""
         files = [file for host in self.hosts for _, file in sorted(host.files.items()) if file.origin]
         files += filter(None, [self.live_settings, self.versions_file])
         contents = [*(file.content for file in files), *filter(None, [self.observed])]
         return hashlib.sha256(repr(contents).encode()).hexdigest()[:8]
+
+
+def _field_values(part: Stack | StackHost) -> list[object]:
+    values = (getattr(part, member.name) for member in fields(part) if member.name not in _REMARKS)
+    return [value.copy() if isinstance(value, list | dict | set) else value for value in values]

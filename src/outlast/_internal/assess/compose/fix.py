@@ -133,7 +133,7 @@ def project_fix(
     """Return the changes to the project that turn the deployment `spec` into `fixed`. Raises ConfigError."""
     top, patch = Path(facts_of(spec)["files"][0]), facts_of(fixed)["patch"]
     containers, contents = {member.host: member for member in members}, patched(patch)
-    old, new = (Deployment(stack_of(cluster)).patroni.dynamic.document for cluster in (spec, fixed))
+    old, new = (Deployment.of(stack_of(cluster)).patroni.dynamic.document for cluster in (spec, fixed))
     fix = ProjectFix(dynamic=changed_keys(old, new), rollout=rollout)
     edits, restarted = LineEdits(), set[str]()
     if node := next((member for member in members if "patroni" in member.programs), None):

@@ -84,7 +84,7 @@ async def write_live_settings(control: ProjectControl, primary: SurveyedContaine
     """Save Patroni's live configuration in `top`, if it differs from ``bootstrap.dcs`` in the copied files."""
     saved = f"{escape(primary.programs['postgres'].directory)}/patroni.dynamic.json"
     for text in (await control.read(primary.name, saved)).values():
-        stated = Deployment(with_units(read_directory(str(top)))).patroni.dynamic.document
+        stated = Deployment.of(with_units(read_directory(str(top)))).patroni.dynamic.document
         if json.loads(text) != json.loads(json.dumps(stated, default=str)):
             write_private(
                 top / LIVE_SETTINGS, yaml.safe_dump(json.loads(text), sort_keys=False, width=math.inf)

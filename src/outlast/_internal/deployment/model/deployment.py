@@ -7,9 +7,11 @@ fixes.
 from __future__ import annotations
 
 import os
+from collections import deque
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from typing import Final
 
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.base.errors import ConfigError
@@ -43,6 +45,9 @@ from outlast._internal.deployment.model.stores import StoreProcesses
 from outlast._internal.deployment.model.vip_manager import VipManager, vip_manager_of
 from outlast._internal.deployment.operators.cluster import OperatedCluster
 from outlast._internal.deployment.services import STORES, HostService, services_of
+
+_RECENT_MODELS: Final[deque[tuple[Deployment, object]]] = deque(maxlen=8)
+"""The latest models, each with the state of its stack at the time. An assessment compares a few stacks at once."""
 
 
 @dataclass(eq=False)
@@ -85,6 +90,20 @@ class Deployment:
     empty_haproxy_files: Sequence[str] = ()
     neighbours: Sequence[NeighbourCluster] = ()
     operated: OperatedCluster | None = None
+
+    @staticmethod
+    def of(stack: Stack) -> Deployment:
+        """Return the model of a stack as it is now. All callers share one model until the stack changes.
+
+        Do not modify the model, and call this again after you change the stack.
+        """
+        state = stack.state()
+        for model, modelled_state in tuple(_RECENT_MODELS):
+            if model.stack is stack and modelled_state == state:
+                return model
+        model = Deployment(stack)
+        _RECENT_MODELS.appendleft((model, state))
+        return model
 
     @property
     def is_placed(self) -> bool:

@@ -53,7 +53,7 @@ def manager_of(stack: Stack) -> str:
 
 def uses_raft(stack: Stack) -> bool:
     """Return whether Patroni uses its built-in Raft instead of an external DCS."""
-    return any(member.dcs_kind == "raft" for member in Deployment(stack).patroni.members.values())
+    return any(member.dcs_kind == "raft" for member in Deployment.of(stack).patroni.members.values())
 
 
 def host_facts(host: StackHost) -> HostFacts:
@@ -82,12 +82,12 @@ def host_facts(host: StackHost) -> HostFacts:
 
 def dcs_members(stack: Stack) -> list[str]:
     """Return the hosts of the DCS's servers; see ``StoreProcesses.voting_hosts``."""
-    return Deployment(stack).stores.voting_hosts
+    return Deployment.of(stack).stores.voting_hosts
 
 
 def dcs_ports(stack: Stack) -> list[int]:
     """Return the default ports of every DCS program, and the DCS ports in the user's files."""
-    deployment = Deployment(stack)
+    deployment = Deployment.of(stack)
     named = {
         endpoint.port for member in deployment.patroni.members.values() for endpoint in member.dcs_endpoints
     }
@@ -107,7 +107,7 @@ def logins(stack: Stack) -> dict[str, tuple[str, str]]:
 
 def version_of(stack: Stack) -> int | None:
     """Return the major version of PostgreSQL in the paths that the files name, or else in ``versions.txt``."""
-    patroni = Deployment(stack).patroni
+    patroni = Deployment.of(stack).patroni
     if patroni.services:
         service = patroni.services[0]
         if version := postgres_version(service, local_config(service).postgresql(patroni.dynamic)):
@@ -129,7 +129,7 @@ def sync_of(stack: Stack, patroni: str | None = None) -> Literal["off", "on", "s
         stack: The hosts and their files.
         patroni: The Patroni version that interprets the files. The default is the version on the user's first node.
     """
-    cluster = Deployment(stack).patroni
+    cluster = Deployment.of(stack).patroni
     first_version = next((member.version for member in cluster.members.values()), "")
     dynamic = cluster.dynamic_in(patroni or first_version)
     if dynamic.is_quorum:
@@ -150,13 +150,13 @@ def sync_of(stack: Stack, patroni: str | None = None) -> Literal["off", "on", "s
 def delays(stack: Stack) -> Iterator[tuple[str, float]]:
     """Yield the name and the seconds of each delay in a failover. Their sum is the longest expected failover."""
     if nodes := running(stack, "patroni"):
-        timing = Deployment(stack).patroni.dynamic.timing
+        timing = Deployment.of(stack).patroni.dynamic.timing
         yield from ((key, float(timing[key])) for key in ("ttl", "loop_wait"))
         if {service.host.name for service in nodes} & {
             service.host.name for service in running(stack, *STORES)
         }:
             yield "retry_timeout for a DCS member on the same host", float(timing["retry_timeout"])
-    deployment = Deployment(stack)
+    deployment = Deployment.of(stack)
     # Use the delays of the slowest node, because it may be the one that has to notice the failure.
     for managers in (deployment.repmgr_nodes, deployment.pgpools):
         waits = [list(manager.delays()) for manager in managers]
@@ -174,7 +174,7 @@ def slot_copies(stack: Stack) -> SlotCopyFacts | None:
     The wait covers three ``loop_wait`` cycles. Patroni needs one cycle to create a slot, one to publish it, and one
     to copy it.
     """
-    deployment = Deployment(stack)
+    deployment = Deployment.of(stack)
     dynamic = deployment.patroni.dynamic
     if not dynamic.uses_slots or not dynamic.logical_slots:
         return None
@@ -185,7 +185,7 @@ def slot_copies(stack: Stack) -> SlotCopyFacts | None:
 
 def failback_s(stack: Stack) -> float:
     """Return how long a proxy or a virtual IP may take to move clients back to a host that has returned."""
-    waits_s = [haproxy.time_to_mark_up_s for haproxy in Deployment(stack).haproxy]
+    waits_s = [haproxy.time_to_mark_up_s for haproxy in Deployment.of(stack).haproxy]
     waits_s += [keepalived_of(service).failback_s for service in running(stack, "keepalived")]
     return max(waits_s) + 1 if waits_s else 0.0
 

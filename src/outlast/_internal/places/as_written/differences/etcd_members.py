@@ -16,7 +16,7 @@ def start_as_new(stack: Stack) -> None:
 
     etcd reads these options only while it has no data, so they can be out of date on a running host.
     """
-    members = Deployment(stack).stores.etcd_members
+    members = Deployment.of(stack).stores.etcd_members
     if not any(member.joined_later for member in members):
         return
     values = {"initial-cluster-state": "new"}

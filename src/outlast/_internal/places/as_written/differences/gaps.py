@@ -68,7 +68,7 @@ def note_gaps(stack: Stack) -> None:
     moving = r"^[ \t]*(?:delegate_ip|ip:|VIP(?:_IP)?=).*|\bip\s+a\w*\s+add.*"
     known = {str(address.ip) for host in stack.hosts for address in host.addresses}
     known |= {str(stack.client.ip)} if stack.client else set()
-    deployment = Deployment(with_units(stack))
+    deployment = Deployment.of(with_units(stack))
     keepalived = [keepalived_of(service) for service in deployment.running("keepalived")]
     known.update(address for configuration in keepalived for address in configuration.virtual_ipv4_addresses)
     for file in (file for host in stack.hosts for file in host.files.values() if file.is_read):

@@ -71,7 +71,7 @@ def _archive_command(stack: Stack, host: StackHost) -> str:
     """Return the effective ``archive_command`` of a host's server, or ""."""
     services = {service.program: service for service in services_of(host)}
     if patroni := services.get("patroni"):
-        return Deployment(stack).patroni.parameters_on(patroni)["archive_command"].text
+        return Deployment.of(stack).patroni.parameters_on(patroni)["archive_command"].text
     if postgres := services.get("postgres"):
         return postgres.settings().get("archive_command", "")
     return ""

@@ -106,7 +106,7 @@ def first_holders(spec: ClusterSpec, stack: Stack, address: str) -> list[str]:
     """
     if fixed := [host.name for host in stack.hosts if any(str(own.ip) == address for own in host.addresses)]:
         return fixed
-    deployment = Deployment(stack)
+    deployment = Deployment.of(stack)
     configurations = map(keepalived_of, deployment.running("keepalived"))
     peers = [peer for config in configurations for peer in config.instances if address in peer.addresses]
     if peers:

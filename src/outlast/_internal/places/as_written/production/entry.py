@@ -75,7 +75,7 @@ def entry_of(stack: Stack) -> str:
         for listener in outer
         if listener.service.program == outer[0].service.program
     ]
-    witnesses = Deployment(stack).witness_hosts
+    witnesses = Deployment.of(stack).witness_hosts
     servers = [host for host in stack.hosts if host.name not in witnesses]
     places = places or [(host, "", port) for host in servers if (port := host_facts(host)["port"])]
     virtual = {
@@ -105,7 +105,7 @@ def read_ports_of(stack: Stack) -> dict[str, ReadPortFacts]:
     moving = virtual_addresses(stack)
     virtual = {host: address for address, hosts in reversed(moving.items()) for host in hosts}
     names = {address: name for name, address in reversed(stack.names.items())}
-    deployment = Deployment(stack)
+    deployment = Deployment.of(stack)
     ports: dict[str, ReadPortFacts] = {}
     for haproxy in deployment.haproxy:
         host = haproxy.service.host
@@ -160,7 +160,7 @@ def listeners_of(stack: Stack) -> Iterator[Listener]:
 
 
 def _haproxy(stack: Stack) -> Iterator[Listener]:
-    for haproxy in Deployment(stack).haproxy:
+    for haproxy in Deployment.of(stack).haproxy:
         if backend := haproxy.entry_backend:
             bound = min(backend.ports, key=lambda port: port.host in ("localhost", "127.0.0.1", "::1"))
             targets = [(server.host, server.port or 0) for server in backend.servers]

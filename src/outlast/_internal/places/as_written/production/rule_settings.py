@@ -24,7 +24,7 @@ _REPMGR: Final = ("failover", "connection_check_type", "reconnect_attempts", "re
 
 def rule_settings(stack: Stack) -> dict[str, str]:
     """Return the settings by dotted name, such as ``patroni.ttl``. A setting that differs between hosts is left out."""
-    deployment, values = Deployment(stack), dict[str, set[str]]()
+    deployment, values = Deployment.of(stack), dict[str, set[str]]()
     for name, value in (
         *_of_patroni(deployment.patroni),
         *_of_plain_servers(deployment),

@@ -37,7 +37,7 @@ def deployed_cluster(spec: ClusterSpec, stack: Stack) -> DeployedCluster:
     `stack` holds the hosts' files: either those that `spec` refers to, or an edited copy of them.
     """
     manager = manager_system(spec)
-    return manager.deployed_cluster(manager.name, Deployment(stack), [node.name for node in spec.nodes])
+    return manager.deployed_cluster(manager.name, Deployment.of(stack), [node.name for node in spec.nodes])
 
 
 def effective_spec(spec: ClusterSpec) -> ClusterSpec:

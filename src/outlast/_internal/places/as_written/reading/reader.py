@@ -130,7 +130,7 @@ def _start_with_founder(stack: Stack) -> None:
     The lab starts that host first. A Patroni that cannot bootstrap would only wait for a leader. The order is kept
     if the first host has a first-boot script, or if no host can bootstrap.
     """
-    members = Deployment(stack).patroni.members
+    members = Deployment.of(stack).patroni.members
     nodes = [host for host in stack.hosts if host.name in members]
     founder = next((host for host in nodes if members[host.name].can_bootstrap), None)
     if founder is None or founder is nodes[0] or FIRST_BOOT in nodes[0].files:
@@ -180,7 +180,7 @@ def _note_virtual_addresses(stack: Stack) -> None:
             if instance.settings["use_vmac"] or instance.settings["use_ipvlan"]:
                 lab = "the lab's network faults miss its traffic"
                 stack.differ(instance.statement.file, "keepalived adds an interface", lab)
-    barred = {name for name, member in Deployment(stack).patroni.members.items() if not member.may_lead}
+    barred = {name for name, member in Deployment.of(stack).patroni.members.items() if not member.may_lead}
     for address, holders in virtual_addresses(stack).items():
         for host in stack.hosts:
             if host.name in set(holders) - barred and not any(
@@ -226,7 +226,7 @@ def _document(
 ) -> dict[str, Any]:
     hosts = {host.name: facts.host_facts(host) for host in stack.hosts}
     members = {host.name: {"name": host.name, "address": host.address} for host in stack.hosts}
-    witnesses = Deployment(stack).witness_hosts
+    witnesses = Deployment.of(stack).witness_hosts
     nodes = [name for name, host in hosts.items() if host["port"] and name not in witnesses]
     stores = facts.dcs_members(stack)
     delays, (user, database, alias) = list(facts.delays(stack)), application(stack)

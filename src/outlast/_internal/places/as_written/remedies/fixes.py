@@ -114,7 +114,7 @@ def _with_upgrade(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Co
 
 def _dynamic_steps(spec: ClusterSpec, corrected: ClusterSpec) -> list[str]:
     """Return the step that applies corrected dynamic settings with ``patronictl edit-config``, or []."""
-    old, new = (Deployment(stack_of(cluster)).patroni.dynamic.document for cluster in (spec, corrected))
+    old, new = (Deployment.of(stack_of(cluster)).patroni.dynamic.document for cluster in (spec, corrected))
     words = edit_config_options(changed_keys(old, new))
     command = redacted_command(["patronictl", "edit-config", *words])
     return [f"(untested) Correct the settings of the running cluster: {command}"] if words else []

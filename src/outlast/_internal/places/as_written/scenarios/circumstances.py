@@ -21,7 +21,7 @@ _WITH_LOOPBACK: Final = frozenset({"*", "0.0.0.0", "127.0.0.1", "localhost"})
 def circumstances_of(spec: ClusterSpec) -> Circumstances:
     """Return the properties that decide which failures to test, for a lab that runs the user's own files."""
     stack = stack_of(spec)
-    deployment = Deployment(stack)
+    deployment = Deployment.of(stack)
     nodes = {node.name for node in spec.nodes}
     servers = [node.parameters for node in deployment.nodes]
     parameters = {name: server[name].word for server in servers for name in _PARAMETERS if server[name]}

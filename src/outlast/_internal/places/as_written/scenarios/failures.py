@@ -36,7 +36,7 @@ class StackFailures(FailureCatalog):
         self.restarts_postgres = self._has_patroni = self._facts["manager"] == "patroni"
         self._can_switch = self._has_patroni or self._facts["manager"] == "repmgr"
         stack = stack_of(spec)
-        dynamic, self._uses_raft = Deployment(stack).patroni.dynamic, uses_raft(stack)
+        dynamic, self._uses_raft = Deployment.of(stack).patroni.dynamic, uses_raft(stack)
         self._ttl_s, self._loop_s, self._retry_s = (
             dynamic.timing[key] for key in ("ttl", "loop_wait", "retry_timeout")
         )
@@ -87,7 +87,7 @@ class StackFailures(FailureCatalog):
     def _fence_delay_s(self) -> float:
         delays_s = [
             node.number("child_nodes_disconnect_timeout") + 2 * node.number("child_nodes_check_interval")
-            for node in Deployment(stack_of(self.spec)).repmgr_nodes
+            for node in Deployment.of(stack_of(self.spec)).repmgr_nodes
             if node.value("child_nodes_disconnect_command")
         ]
         return max(delays_s, default=0)

@@ -200,7 +200,7 @@ class ServiceFailures:
         """Describe PgBouncer's databases that point to a different host or port than the workload's database does."""
         own = str(conninfo_to_dict(facts_of(self._spec)["entry"]).get("dbname", self._spec.database))
         routes = []
-        for pooler in Deployment(self._stack).pgbouncer:
+        for pooler in Deployment.of(self._stack).pgbouncer:
             used = pooler.databases.get(own) or pooler.databases.get("*")
             for database in pooler.databases.values():
                 if used is None or (database.host, database.port) != (used.host, used.port):

@@ -31,7 +31,7 @@ def changed_settings(stack: Stack, patroni: HostService, version: str, other: st
 
     # Read only the files and not the environment variables, because the lab sets some variables itself.
     local = PatroniLocalConfig(read_local_settings(patroni.config_sources()))
-    dynamic = Deployment(stack).patroni.dynamic_in("")
+    dynamic = Deployment.of(stack).patroni.dynamic_in("")
     for stated, settings in ((dynamic.stated, DYNAMIC_SETTINGS), (local.stated, NODE_SETTINGS)):
         for setting in settings:
             is_used = setting.is_set_by(stated[setting.key].value)

@@ -91,7 +91,7 @@ class Installation:
         self._lab, self._logs = cluster.lab, StartLogs(cluster)
         self._nodes = [host for host in stack.hosts if cluster.facts["hosts"][host.name]["port"]]
         self._services = {host.name: services_of(host) for host in stack.hosts}
-        self._patroni = Deployment(stack).patroni
+        self._patroni = Deployment.of(stack).patroni
         self._ask_dcs_at_s = self._ask_leader_at_s = math.inf
 
     async def run(self) -> None:

@@ -82,7 +82,7 @@ class PatroniRollout:
         self._before, self._after, self._edits = before, after, edits
         self._nodes = [PatroniHost.of(service) for service in running(after, "patroni")]
         old = {service.host.name: PatroniHost.of(service) for service in running(before, "patroni")}
-        old_dynamic, new_dynamic = Deployment(before).patroni.dynamic, Deployment(after).patroni.dynamic
+        old_dynamic, new_dynamic = Deployment.of(before).patroni.dynamic, Deployment.of(after).patroni.dynamic
         self._dynamic = changed_keys(old_dynamic.document, new_dynamic.document)
         self._own = {
             node.name: changed_keys(old.get(node.name, node).local.document, node.local.document)

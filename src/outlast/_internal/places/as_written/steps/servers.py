@@ -54,7 +54,7 @@ def function_steps(stack: Stack, hosts: Sequence[str]) -> list[str]:
 def _sql(stack: Stack, host: StackHost) -> str:
     services = {service.program: service for service in services_of(host)}
     if service := services.get("patroni"):
-        cluster = Deployment(stack).patroni
+        cluster = Deployment.of(stack).patroni
         sockets = cluster.parameters_on(service)["unix_socket_directories"].text
         directory = cluster.members[host.name].postgresql(cluster.dynamic)["bin_dir"].text
     else:

@@ -119,7 +119,7 @@ class ObservedSite:
         quorums = [host.live.facts.quorum for host in self.hosts if host.live.facts.quorum]
         if quorums and not stores and (count := quorums[0].members - len(quorums)) > 0:
             yield f"{count} of etcd's {quorums[0].members} members"
-        instances = Deployment(self.stack).vrrp_peers
+        instances = Deployment.of(self.stack).vrrp_peers
         peers = {peer for instance in instances for peer in instance.unicast_peers}
         yield from (f"keepalived's peer {peer}" for peer in sorted(peers) if not self.hosts_at(peer, node))
 
