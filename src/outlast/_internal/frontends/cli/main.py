@@ -19,6 +19,7 @@ from outlast._internal.frontends.cli import conventions
 from outlast._internal.frontends.cli.command_table import GROUPS
 from outlast._internal.frontends.cli.help_text import HelpContext
 from outlast._internal.frontends.cli.output import MANNER, warn
+from outlast._internal.frontends.cli.repeats import each_warning_once
 
 READER_GONE: Final = 141
 COLLECT_AFTER: Final = (20_000, 20, 20)
@@ -173,7 +174,8 @@ def run(arguments: list[str], command: click.Command = outlast_command, program:
     logging.getLogger("psycopg").setLevel(logging.CRITICAL)
     try:
         defaults = conventions.configured(COMMANDS.__contains__) if command is outlast_command else {}
-        result = command.main(arguments, prog_name=program, standalone_mode=False, default_map=defaults)
+        with each_warning_once():
+            result = command.main(arguments, prog_name=program, standalone_mode=False, default_map=defaults)
     except click.exceptions.Exit as stop:
         return stop.exit_code
     except (BrokenPipeError, SystemExit) as left:  # click also exits by itself on a broken pipe

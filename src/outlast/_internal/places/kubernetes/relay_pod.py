@@ -170,6 +170,7 @@ class RelayPod:
             kubectl.namespace,
             relay.name,
             plan.image_name,
+            extra={"topic": f"relay {kubectl.namespace} {plan.image_name}"},
         )
         try:
             await relay._create(plan)
