@@ -26,6 +26,7 @@ from outlast._internal.frontends.cli.examples import EXAMPLES
 from outlast._internal.frontends.cli.main import outlast_command
 from outlast._internal.frontends.cli.tools.descriptions import describe_rule
 from outlast._internal.frontends.cli.tools.schemas import schema
+from outlast._internal.places.fault_places import FaultPlace, offer_of
 from outlast._internal.results.checkers.definition import CHECKS
 from outlast._internal.results.checkers.transactions.consistency import LEVELS, PROSCRIBED
 from outlast._internal.results.checkers.transactions.glossary import ANOMALIES
@@ -82,7 +83,7 @@ def suites() -> str:
 
 
 def all_faults() -> str:
-    """Return every fault with its parameters."""
+    """Return every fault with its parameters and its places."""
     rows = [
         (f"`{fault.name}`", fault.about, ", ".join(f"`{param.name}`" for param in fault.params))
         for fault in faults()
@@ -90,7 +91,22 @@ def all_faults() -> str:
     how = (
         "Inject a fault with `outlast inject NAME --on TARGET`. `outlast show NAME` lists its valid targets."
     )
-    return f"# Faults\n\n{how}\n\n" + _table(("fault", "what happens", "parameters"), rows)
+    return (
+        f"# Faults\n\n{how}\n\n" + _table(("fault", "what happens", "parameters"), rows) + _faults_by_place()
+    )
+
+
+def _faults_by_place() -> str:
+    rows = []
+    for fault in faults():
+        offer = offer_of(fault)
+        marks = ["yes" if place in offer.places else "" for place in FaultPlace]
+        rows.append((f"`{fault.name}`", *marks, "; ".join(offer.conditions)))
+    how = (
+        "Outlast refuses a fault in any other place. A drill on an attached cluster can use a "
+        "[hook](attached-clusters.md#hooks) instead. Kubernetes covers drills, `--in-place` and `--kubernetes`."
+    )
+    return f"\n## Faults by place\n\n{how}\n\n" + _table(("fault", *FaultPlace, "conditions"), rows)
 
 
 def workloads() -> str:

@@ -102,7 +102,7 @@ def test_only_an_asynchronous_primary_loses_writes_when_it_is_cut_off(
 @pytest.mark.slow
 def test_a_paused_postgres_gives_a_verdict(attached: Database) -> None:
     run = drill("primary-pause", heal="4s")
-    assert re.search(r"stopped \d+ postgres processes", run["faults"][0]["evidence"])
+    assert re.search(r"postgres on \S+: \d+ processes suspended", run["faults"][0]["evidence"])
     assert {check["name"]: check["verdict"] for check in run["checks"]}["lost_writes"] == "pass"
     assert run["verdict"] == "pass", run["checks"]
 

@@ -42,7 +42,7 @@ def test_another_systems_manager_is_refused_by_name() -> None:
 
 async def test_a_crash_loop_has_no_effect_on_a_process_that_was_not_running() -> None:
     agent = SimpleNamespace(pid=7, name="fault:crash", state="S")
-    host = SimpleNamespace(processes=AsyncMock(return_value=[agent]))
+    host = SimpleNamespace(name="n1", processes=AsyncMock(return_value=[agent]))
     cluster = cast(Cluster, SimpleNamespace(lab=SimpleNamespace(hosts={"n1": host})))
     injection = Injection(
         "crash_loop",

@@ -41,14 +41,12 @@ from outlast._internal.places.attached.guarded import AttachedCluster
 from outlast._internal.places.attached.other_writers import refuse_other_writers
 from outlast._internal.places.attached.session import reserved
 from outlast._internal.places.attached.spec import REBUILDS
+from outlast._internal.places.fault_places import FaultPlace, faults_at
 from outlast._internal.results.history.assessment import Assessment, TestedFailure, TriedRemedy, UntestedItem
 from outlast._internal.results.history.assessment_plan import AssessmentPlan
 from outlast._internal.review.files import review_clusters
 
-_SAFE: Final = (
-    *("host_frozen", "host_power_off", "host_shutdown", "net_partition"),
-    *("process_kill", "process_pause", "service_stop", "switchover"),
-)
+_SAFE: Final = (*faults_at(FaultPlace.IN_PLACE), "switchover")
 """The faults and actions that may run on the user's own cluster. Others are excluded, even if a hook provides them."""
 _KEY_RULE: Final = "patroni-overwrites-leader-key"
 _BRIEF_CHECK_S: Final = 10.0

@@ -26,8 +26,8 @@ from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.places.as_written.remedies.fixes import with_fix
 from outlast._internal.places.as_written.section import facts_of
-from outlast._internal.places.attached.containers.faults import CONTAINER_FAULTS
 from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.places.fault_places import FaultPlace, faults_at
 from outlast._internal.results.history.assessment import Assessment, ConfigChange, TriedRemedy
 from outlast._internal.results.history.review import ReviewItem
 from outlast._internal.translate.assessed_cluster import AssessedCluster
@@ -134,7 +134,7 @@ class _ScratchPlace(AttachedPlace):
                 reason = f"{' and '.join(stopped)} share a container, so none can be stopped alone"
             elif entry.action and facts_of(self.subject.spec)["manager"] != "patroni":
                 reason = "in containers, Outlast can switch over only with patronictl"
-            elif entry.fault and entry.fault not in CONTAINER_FAULTS:
+            elif entry.fault and entry.fault not in faults_at(FaultPlace.COMPOSE):
                 reason = "it cannot be done to a container from outside"
             else:
                 continue

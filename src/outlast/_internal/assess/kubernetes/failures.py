@@ -10,13 +10,14 @@ from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.config.loader import stored_drill
 from outlast._internal.deployment.operators.cloudnative import STATUS_TIMEOUT_S
 from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.places.fault_places import FaultCondition, faults_with
 from outlast._internal.places.kubernetes.cloudnative.settings import UPDATE_STRATEGY, ClusterSettings
 from outlast._internal.places.kubernetes.faults.rolling_update import SUPERVISED
 from outlast._internal.places.kubernetes.operators.cloudnative import NODE_LOSS_S
 from outlast._internal.postgres.failures.steps import BRIEF_S, RATE_PER_S, START_S, WATCH_S, Step, step
 from outlast._internal.results.history.assessment import UntestedItem
 
-BEYOND_NAMESPACE: Final = ("node_drain", "node_partition", "kubelet_partition", "operator_stop")
+BEYOND_NAMESPACE: Final = faults_with(FaultCondition.BEYOND_NAMESPACE)
 """The faults that affect more than the database's namespace. The user must allow each of them by name."""
 
 _CLIENTS: Final = 2

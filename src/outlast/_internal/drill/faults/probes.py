@@ -8,8 +8,11 @@ from collections.abc import Collection
 
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.units import NS_PER_S
-from outlast._internal.drill.faults.base import End
+from outlast._internal.drill.faults.base import Effect, End
 from outlast._internal.drill.faults.host.host_state import booted
+from outlast._internal.drill.faults.proofs import (
+    SignalledProcesses,
+)
 from outlast._internal.lab.hosts.base import Host
 from outlast._internal.results.history.history import Ending
 
@@ -29,13 +32,19 @@ async def pause_ended(host: Host, pids: Collection[int], what: str) -> End | Non
     The ending is ``LEAKED`` if any of the processes is running again, and ``RECOVERED`` if all of them were
     killed.
     """
-    running = await host.processes() if host.is_on else ()
-    states = [process.state for process in running if process.pid in pids and process.state not in "ZX"]
-    if not states:
-        return End(Ending.RECOVERED, f"the paused {what} on {host.name} was killed")
-    if any(state in "RS" for state in states):
-        return End(Ending.LEAKED, f"{what} on {host.name} is running again")
-    return None
+    states = await _states(host, pids) if host.is_on else {}
+    return SignalledProcesses(what, host.name, pids, states, pauses=True).end()
+
+
+async def signal_effect(host: Host, pids: Collection[int], what: str, *, pauses: bool) -> Effect:
+    """Return whether a signal has suspended or ended these processes."""
+    return SignalledProcesses(what, host.name, pids, await _states(host, pids), pauses).effect()
+
+
+async def _states(host: Host, pids: Collection[int]) -> dict[int, str]:
+    """Return the state letter of each of these processes that is alive."""
+    alive = (process for process in await host.processes() if process.state not in "ZX")
+    return {process.pid: process.state for process in alive if process.pid in pids}
 
 
 def power_ended(host: Host) -> End | None:

@@ -45,6 +45,7 @@ from outlast._internal.places.attached.managers import (
 )
 from outlast._internal.places.attached.platforms import PLATFORMS
 from outlast._internal.places.attached.ssh.secrets import HostSecrets, host_secrets
+from outlast._internal.places.fault_places import FaultCondition, FaultPlace, faults_at
 
 ATTACHED: Final = "attached"
 """The name of both the ``system`` and the runtime (the kind of lab) that attached clusters use."""
@@ -85,15 +86,7 @@ _MEANINGS: Final = {
     OTHER_WRITERS: "the drills can lose the commits of other clients",
 }
 
-OFFERED_FAULTS: Final = (
-    "backend_terminate",
-    "host_frozen",
-    "host_power_off",
-    "net_blackhole",
-    "net_partition",
-    "process_kill",
-    "process_pause",
-)
+OFFERED_FAULTS: Final = faults_at(FaultPlace.HOSTS, without=FaultCondition.UNITS)
 """The faults that Outlast can inject into an attached cluster without a hook (commands that the user supplies)."""
 
 OBSERVED: Final = "observed: "
@@ -101,9 +94,6 @@ OBSERVED: Final = "observed: "
 
 Such entries are replaced when Outlast inspects the host again.
 """
-
-_UNIT_FAULTS: Final = ("host_shutdown", "service_stop")
-"""The faults that are available in addition to ``OFFERED_FAULTS`` if the cluster's ``hosts`` list systemd units."""
 
 DCS_PROGRAMS: Final = ("etcd", "consul", "zookeeper")
 
@@ -452,7 +442,7 @@ class AttachedSpec:
     def offered_faults(self) -> tuple[str, ...]:
         """The faults that Outlast can inject into this cluster without a hook (commands that the user supplies)."""
         has_units = any(unit for host in self.hosts for unit in host.units.values())
-        return (*OFFERED_FAULTS, *_UNIT_FAULTS) if has_units else OFFERED_FAULTS
+        return faults_at(FaultPlace.HOSTS) if has_units else OFFERED_FAULTS
 
     @property
     def manager_program(self) -> str:

@@ -6,7 +6,6 @@ import asyncio
 import random
 from abc import abstractmethod
 from collections.abc import Mapping
-from dataclasses import asdict
 from typing import Final
 
 from outlast._internal.base.clock import now_ns
@@ -14,9 +13,12 @@ from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import HostError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled_deadline_ns
 from outlast._internal.drill.faults.base import Effect, End, Fault, Injection
+from outlast._internal.drill.faults.proofs import (
+    on_every_target,
+)
 from outlast._internal.lab.hosts.attached.transport import SILENCE_S, RemoteAgentClient
 from outlast._internal.lab.interfaces.base import Cluster
-from outlast._internal.places.attached.faults.steps import MachineAction, actions_of, in_words
+from outlast._internal.places.attached.faults.steps import MachineAction, action_details, actions_of
 from outlast._internal.places.kubernetes.cluster import KubernetesCluster
 from outlast._internal.places.kubernetes.ephemeral import POLL_S, USES, ContainerUse, HeldFault
 from outlast._internal.places.kubernetes.pod import Pod
@@ -78,9 +80,7 @@ class EphemeralFault(Fault):
         if reason := self.unavailable_reason(cluster):
             raise UnavailableError(f"cannot inject the fault {self.name}: {reason}")
         actions = [await self.plan(target, Injection(self.name, targets, params)) for target in targets]
-        means: list[JSON] = [in_words(step) for action in actions for step in action.steps]
-        details: dict[str, JSON] = {"actions": [asdict(action) for action in actions], "mechanisms": means}
-        return Injection(self.name, targets, params, details)
+        return Injection(self.name, targets, params, action_details(actions))
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Make the agent in each target pod run the planned steps."""
@@ -92,9 +92,7 @@ class EphemeralFault(Fault):
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Verify that the fault is in effect in every target pod."""
-        effects = [await self.prove(held) for held in self.held(injection)]
-        missed = next((effect for effect in effects if not effect.bit), None)
-        return missed or Effect(bool(effects), "; ".join(effect.words for effect in effects))
+        return on_every_target([await self.prove(held) for held in self.held(injection)])
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """Return how the fault has ended, or None if it is still active.

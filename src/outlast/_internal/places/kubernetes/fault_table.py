@@ -1,20 +1,20 @@
-"""The faults that can be injected into a cluster in Kubernetes."""
+"""The implementations of the faults that ``fault_places`` offers in Kubernetes."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Final
 
-ALLOWED_BY_NAME: Final = ("kubelet_partition", "node_partition", "operator_stop")
+from outlast._internal.places.fault_places import OFFERS, FaultCondition, FaultPlace, faults_with
+
+ALLOWED_BY_NAME: Final = faults_with(FaultCondition.BY_NAME)
 """The faults that ``faults=all`` does not allow. They disrupt other applications, so each must be allowed by name."""
-OF_CLOUDNATIVE: Final = ("operator_stop", "rolling_update")
+OF_CLOUDNATIVE: Final = faults_with(FaultCondition.CLOUDNATIVE)
 """The faults that are available only with CloudNativePG."""
-_ONLY_HERE: Final = ("node_drain", "pod_delete", "pod_evict", "pooler_delete", "rolling_update")
+_ONLY_HERE: Final = [name for name, offer in OFFERS.items() if offer.places == (FaultPlace.KUBERNETES,)]
 
 FAULTS: Final[Mapping[str, str]] = {
-    **dict.fromkeys(
-        (*_ONLY_HERE, *ALLOWED_BY_NAME), "outlast._internal.places.kubernetes.pod_faults:as_registered"
-    ),
+    **dict.fromkeys(_ONLY_HERE, "outlast._internal.places.kubernetes.pod_faults:as_registered"),
     "net_blackhole": "outlast._internal.places.kubernetes.pod_cut:PodCut",
     "net_partition": "outlast._internal.places.kubernetes.policy_cut:pod_partition",
     "process_kill": "outlast._internal.places.kubernetes.pod_signal:PodSignal",

@@ -12,17 +12,17 @@ from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import HostError, OutlastError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.drill.faults.base import Effect, Injection
+from outlast._internal.drill.faults.proofs import (
+    KNOCK_S,
+    cut_effect,
+    require_links,
+)
 from outlast._internal.lab.hosts.attached.transport import RemoteAgentClient
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.net.base import Packets
 from outlast._internal.lab.net.netlink import encode_batch
 from outlast._internal.lab.net.ruleset import cut_table
-from outlast._internal.places.attached.faults.network import (
-    KNOCK_S,
-    answering,
-    cut_rules,
-    streaming_addresses,
-)
+from outlast._internal.places.attached.faults.network import answering, cut_rules, streaming_addresses
 from outlast._internal.places.attached.faults.steps import MachineAction
 from outlast._internal.places.kubernetes.cut_peers import (
     API_SERVER,
@@ -92,13 +92,7 @@ class PodCut(EphemeralFault):
         held.before = await answering(held.agent, probes, scaled(2 * KNOCK_S))
         peers = await self._peers()
         dcs = {peers.dcs_peer(*server) for server in peers.dcs} & probes.keys()
-        if self.name == "net_partition" and dcs and not dcs & held.before.keys():
-            raise HostError(f"{held.pod.name} cannot connect to {', '.join(sorted(dcs))}")
-        if not held.before:
-            raise HostError(
-                f"cannot test the partition: {held.pod.name} cannot reach any of the selected peers even before the "
-                "fault"
-            )
+        require_links(held.pod.name, held.before, dcs if self.name == "net_partition" else ())
         await held.do(self._action(action, held.pod, links))
         held.upkeep = asyncio.create_task(self._follow(held, action, injection, links))
 
@@ -106,9 +100,8 @@ class PodCut(EphemeralFault):
         """Repeat the baseline probes. The fault is in effect if none of them gets a response."""
         if held.upkeep is not None and held.upkeep.done() and not held.upkeep.cancelled():
             return Effect(False, f"the rules in {held.pod.name} are out of date: {held.upkeep.exception()}")
-        if reached := await answering(held.agent, dict(held.before), scaled(KNOCK_S)):
-            return Effect(False, f"{held.pod.name} can still reach {', '.join(reached)}")
-        return Effect(True, f"{held.pod.name} can no longer reach {', '.join(held.before)}")
+        reached = await answering(held.agent, dict(held.before), scaled(KNOCK_S))
+        return cut_effect(held.pod.name, held.before, reached)
 
     async def _follow(
         self, held: HeldFault, action: MachineAction, injection: Injection, links: Sequence[PodLink]

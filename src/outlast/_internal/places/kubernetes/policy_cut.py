@@ -14,9 +14,13 @@ from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import HostError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
 from outlast._internal.drill.faults.base import Effect, Fault, Injection
+from outlast._internal.drill.faults.proofs import (
+    KNOCK_S,
+    cut_effect,
+)
 from outlast._internal.lab.hosts.attached.transport import MachineAccess, RemoteAgentClient
 from outlast._internal.lab.interfaces.base import Cluster
-from outlast._internal.places.attached.faults.network import KNOCK_S, answering
+from outlast._internal.places.attached.faults.network import answering
 from outlast._internal.places.kubernetes import janitor
 from outlast._internal.places.kubernetes.cluster import KubernetesCluster
 from outlast._internal.places.kubernetes.cut_peers import api_endpoints
@@ -114,16 +118,8 @@ class PolicyCut(Fault):
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Verify that the targets are unreachable from Outlast's probe pod, which the policies block like a peer."""
-        if reached := await self._reached(injection, scaled(KNOCK_S)):
-            return Effect(
-                False,
-                f"{', '.join(reached)} is still reachable from a probe pod that its NetworkPolicy should block",
-            )
-        return Effect(
-            True,
-            f"{', '.join(injection.targets)} is no longer reachable from a probe pod that is blocked in the same "
-            "way as its peers",
-        )
+        reached = await self._reached(injection, scaled(KNOCK_S))
+        return cut_effect("a probe pod that the NetworkPolicy treats as a peer", injection.targets, reached)
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Delete the policies."""

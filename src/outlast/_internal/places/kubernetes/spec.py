@@ -15,7 +15,8 @@ from pydantic.dataclasses import dataclass
 from outlast._internal.base.config.document import kind_of
 from outlast._internal.base.config.fields import STRICT, Line, Port, problem
 from outlast._internal.places.attached.spec import LOCAL, AttachedSpec
-from outlast._internal.places.kubernetes.fault_table import ALLOWED_BY_NAME, FAULTS, OF_CLOUDNATIVE
+from outlast._internal.places.fault_places import FaultPlace, faults_at
+from outlast._internal.places.kubernetes.fault_table import ALLOWED_BY_NAME, OF_CLOUDNATIVE
 
 Operator = Literal["cloudnative-pg", "zalando", "crunchy", "percona", "none"]
 
@@ -141,7 +142,7 @@ class KubernetesSpec(AttachedSpec):
     def offered_faults(self) -> tuple[str, ...]:
         """The faults that Outlast can inject by itself, without a user-supplied command (a hook)."""
         lacking = () if self.kubernetes.operator == "cloudnative-pg" else OF_CLOUDNATIVE
-        return ("backend_terminate", *(name for name in FAULTS if name not in lacking))
+        return tuple(name for name in faults_at(FaultPlace.KUBERNETES) if name not in lacking)
 
     @property
     def _implied_faults(self) -> tuple[str, ...]:

@@ -31,7 +31,7 @@ from outlast._internal.drill.faults.base import (
     of_target,
     pids_of,
 )
-from outlast._internal.drill.faults.probes import pause_ended
+from outlast._internal.drill.faults.probes import pause_ended, signal_effect
 from outlast._internal.drill.faults.scope import Scope
 from outlast._internal.lab.interfaces.base import Cluster, HasLogs, Role
 from outlast._internal.lab.interfaces.wait import wait_for
@@ -77,13 +77,10 @@ class WalReceiverBlock(SqlFault):
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Check that every WAL receiver is in the stopped state."""
         for target in _blocked(injection):
-            states = {process.pid: process.state for process in await cluster.lab.hosts[target].processes()}
-            for pid in pids_of(injection, "receivers", target):
-                if states.get(pid) not in ("T", "t"):
-                    return Effect(
-                        False,
-                        f"{target}: the WAL receiver is not suspended (process state {states.get(pid)})",
-                    )
+            pids = pids_of(injection, "receivers", target)
+            paused = await signal_effect(cluster.lab.hosts[target], pids, "the WAL receiver", pauses=True)
+            if not paused.bit:
+                return paused
         return Effect(True, f"WAL receiver suspended on {', '.join(_blocked(injection))}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:

@@ -6,7 +6,7 @@ import math
 import random
 import re
 from abc import abstractmethod
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from outlast._internal.base.config.zones import ZONE, zones_of
@@ -131,24 +131,32 @@ def around(
     """
     if direction not in DIRECTIONS:
         raise ConfigError(f"unknown direction {direction}", hint=f"choose one of: {', '.join(DIRECTIONS)}")
-    rules = []
-    if direction in ("out", "both"):
-        rules.append(Rule(targets, peers, conditions, ports, packets))
-    if direction == "in":
-        rules.append(Rule(peers, targets, conditions, ports, packets))
-    if direction == "both":
-        # If two targets are also peers, the outgoing rule already covers both directions between them.
-        shared = tuple(peer for peer in peers if peer in targets)
-        only_peers = tuple(peer for peer in peers if peer not in shared)
-        only_targets = tuple(target for target in targets if target not in shared)
-        rules.append(Rule(only_peers, targets, conditions, ports, packets))
-        rules.append(Rule(shared, only_targets, conditions, ports, packets))
-    rules = [rule for rule in rules if links_of([rule])]
+    ways = {"out": [Rule(targets, peers)], "in": [Rule(peers, targets)], "both": both_ways(targets, peers)}
+    rules = [
+        Rule(way.sources, way.destinations, conditions, ports, packets)
+        for way in ways[direction]
+        if links_of([way])
+    ]
     if not rules:
         raise ConfigError(
             f"no network links between {', '.join(targets)} and {', '.join(peers) or 'the specified peers'}"
         )
     return rules
+
+
+def both_ways(group: Sequence[str], other: Iterable[str], ports: tuple[int, ...] = ()) -> list[Rule]:
+    """Return the rules that block both directions between two groups.
+
+    If the groups overlap, the hosts that are in both groups are also cut off from each other. No link is
+    covered by more than one rule.
+    """
+    here, there = tuple(group), tuple(other)
+    shared = tuple(host for host in there if host in here)
+    return [
+        Rule(here, there, ports=ports),
+        Rule(tuple(host for host in there if host not in shared), here, ports=ports),
+        Rule(shared, tuple(host for host in here if host not in shared), ports=ports),
+    ]
 
 
 def enough_to_show(percent: float) -> int:

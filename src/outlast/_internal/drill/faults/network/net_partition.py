@@ -7,14 +7,14 @@ Outlast sends from the lab's bridge, rather than from a client host, is not drop
 from __future__ import annotations
 
 import random
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Final
 
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.drill.faults.base import Effect, Fault, Injection, Mechanism, Param
-from outlast._internal.drill.faults.network.link_fault import around, far_ends
+from outlast._internal.drill.faults.network.link_fault import around, both_ways, far_ends
 from outlast._internal.drill.faults.network.net_fault import (
     CLIENT_PREFIX,
     NetFault,
@@ -44,6 +44,7 @@ _DIRECTIONS: Final = {
     "two-way": "both",
     "one-way-in": "in",
     "one-way-out": "out",
+    "dcs-only": "both",
     "replication-only": "both",
 }
 """The partition kinds that can be restricted with ``peers``, and the direction that each one blocks."""
@@ -61,7 +62,7 @@ Groups = tuple[tuple[str, ...], tuple[str, ...]]
 
 @dataclass(frozen=True, slots=True)
 class Hosts:
-    """A lab's hosts, grouped by role.
+    """A cluster's hosts, grouped by role, and its ports. These decide what a partition cuts, in every place.
 
     Attributes:
         dcs: The hosts that decide which node is the primary: the DCS members and any monitor.
@@ -72,6 +73,8 @@ class Hosts:
     dcs: tuple[str, ...]
     others: tuple[str, ...]
     clients: tuple[str, ...]
+    dcs_ports: tuple[int, ...] = DCS_PORTS
+    postgres_ports: tuple[int, ...] = POSTGRES_PORTS
 
     @classmethod
     def of(cls, cluster: Cluster) -> Hosts:
@@ -82,6 +85,25 @@ class Hosts:
         clients = tuple(name for name in cluster.lab.hosts if name.startswith(CLIENT_PREFIX))
         known = {*nodes, *dcs, *clients}
         return cls(nodes, dcs, tuple(name for name in cluster.lab.hosts if name not in known), clients)
+
+    def with_whole_dcs(self, programs: Mapping[str, Collection[str]]) -> Hosts:
+        """Add the hosts that serve the DCS although they are not listed as members, given each host's programs.
+
+        ZooKeeper's observers do not vote, but they forward a node's requests to the leader. Patroni without a DCS
+        uses its built-in Raft, in which any host can take part.
+        """
+        if not self.dcs and any("patroni" in running for running in programs.values()):
+            return replace(self, dcs=self.members)
+        ensemble = (host for host, running in programs.items() if "zookeeper" in running)
+        return replace(self, dcs=tuple(dict.fromkeys((*self.dcs, *ensemble))))
+
+    def peers(self, kind: str) -> tuple[str, ...]:
+        """Return the hosts from which a kind of partition can cut a target off."""
+        return {"dcs-only": self.dcs, "replication-only": self.nodes}.get(kind, self.members)
+
+    def ports(self, kind: str) -> tuple[int, ...]:
+        """Return the ports that a kind of partition blocks, or () if it blocks all traffic."""
+        return {"dcs-only": self.dcs_ports, "replication-only": self.postgres_ports}.get(kind, ())
 
     @property
     def members(self) -> tuple[str, ...]:
@@ -126,14 +148,18 @@ class NetPartition(NetFault):
         """Return the packet-dropping rules that create the partition. Each rule blocks one direction."""
         kind, clients, peers = str(params["kind"]), str(params["clients"]), str(params["peers"])
         if peers == "all":
-            return partition(Hosts.of(cluster), targets, kind, clients, rng)
+            return partition(self.hosts(cluster), targets, kind, clients, rng)
         if kind not in _DIRECTIONS or clients != "none":
             raise ConfigError(
                 f"peers={peers} cannot be combined with kind={kind} and clients={clients}",
                 hint=f"set clients to none and kind to one of: {', '.join(_DIRECTIONS)}",
             )
-        ports = POSTGRES_PORTS if kind == "replication-only" else ()
+        ports = self.hosts(cluster).ports(kind)
         return around(targets, _without(far_ends(cluster, peers), targets), _DIRECTIONS[kind], CUT, ports)
+
+    def hosts(self, cluster: Cluster) -> Hosts:
+        """Return the cluster's hosts and ports."""
+        return Hosts.of(cluster)
 
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
         """Check that no probe datagram arrives."""
@@ -189,19 +215,15 @@ def partition(
     inside = tuple(dict.fromkeys(targets))
     outside = _without(members, inside)
     match kind:
-        case "dcs-only":
-            rules = _both_ways(inside, hosts.dcs, DCS_PORTS)
-        case "replication-only":
-            rules = _both_ways(inside, hosts.nodes, POSTGRES_PORTS)
+        case "isolate" | "dcs-only" | "replication-only":
+            rules = both_ways(inside, hosts.peers(kind), hosts.ports(kind))
         case "majority-ring":
             rules = _ring(members, rng)
         case "halves":
             inside = _half(members, inside, rng)
-            rules = _both_ways(inside, _without(members, inside))
-        case "isolate":
-            rules = _both_ways(inside, members)
+            rules = both_ways(inside, _without(members, inside))
         case "two-way":
-            rules = _both_ways(inside, outside)
+            rules = both_ways(inside, outside)
         case "one-way-in":
             rules = [Rule(outside, inside)]
         case _:
@@ -224,21 +246,6 @@ def partition(
     return rules
 
 
-def _both_ways(group: Sequence[str], other: Iterable[str], ports: tuple[int, ...] = ()) -> list[Rule]:
-    """Return the rules that block both directions between two groups.
-
-    If the groups overlap, the hosts that are in both groups are also cut off from each other. No link is
-    covered by more than one rule.
-    """
-    here, there = tuple(group), tuple(other)
-    shared = tuple(host for host in there if host in here)
-    return [
-        Rule(here, there, ports=ports),
-        Rule(_without(there, here), here, ports=ports),
-        Rule(shared, _without(here, there), ports=ports),
-    ]
-
-
 def _without(hosts: Iterable[str], some: Iterable[str]) -> tuple[str, ...]:
     gone = set(some)
     return tuple(host for host in hosts if host not in gone)
@@ -259,7 +266,7 @@ def _ring(members: Sequence[str], rng: random.Random) -> list[Rule]:
     """
     ring = rng.sample(list(members), len(members))
     if len(ring) == 3:
-        return _both_ways(ring[:1], ring[2:])
+        return both_ways(ring[:1], ring[2:])
     reach = -(-(len(ring) // 2) // 2)  # neighbours on each side: 2 * reach + 1 is a majority
     rules = []
     for place, member in enumerate(ring):

@@ -9,6 +9,7 @@ from typing import Final
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.drill.faults.base import Effect, Fault, Injection, Param, number, pids_of
+from outlast._internal.drill.faults.probes import signal_effect
 from outlast._internal.drill.faults.process.agent_fault import AgentFault, agents
 from outlast._internal.drill.faults.process.base import OnProcesses
 from outlast._internal.drill.faults.process.process_signal import check_process, find, process_name
@@ -87,14 +88,10 @@ class CrashLoop(OnProcesses, AgentFault):
         """Check that the processes were running and are gone, and that the helper program still runs."""
         for target in injection.targets:
             host = cluster.lab.hosts[target]
-            alive = {process.pid for process in await host.processes() if process.state != "Z"}
-            if not pids_of(injection, "pids", target):
-                return Effect(False, f"{injection.params['process']} was not running on {target}")
-            spared = alive.intersection(pids_of(injection, "pids", target))
-            if spared:
-                return Effect(
-                    False, f"{target}: these PIDs are still running: {', '.join(map(str, sorted(spared)))}"
-                )
+            first = pids_of(injection, "pids", target)
+            killed = await signal_effect(host, first, str(injection.params["process"]), pauses=False)
+            if not killed.bit:
+                return killed
             if not await agents(host, str(injection.details["agent"])):
                 return Effect(
                     False,

@@ -8,16 +8,19 @@ from __future__ import annotations
 
 import random
 import signal
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ConfigError
-from outlast._internal.base.wording import plural
 from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, Mechanism, Param, pids_of
 from outlast._internal.drill.faults.host.host_state import bring_back, end_in_order
-from outlast._internal.drill.faults.probes import pause_ended
+from outlast._internal.drill.faults.probes import pause_ended, signal_effect
 from outlast._internal.drill.faults.process.base import OnProcesses
+from outlast._internal.drill.faults.proofs import (
+    SignalledProcesses,
+    on_every_target,
+)
 from outlast._internal.lab.clusters.service_registry import process_ids, process_names
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.registry import system
@@ -87,20 +90,14 @@ class ProcessSignal(OnProcesses):
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Check that the recorded processes are gone or, for SIGSTOP, stopped."""
-        count = 0
+        process, pauses, effects = str(injection.params["process"]), self.number is signal.SIGSTOP, []
         for target in injection.targets:
             pids = pids_of(injection, "pids", target)
-            if not pids:
-                return Effect(False, f"{injection.params['process']} was not running on {target}")
-            states = {process.pid: process.state for process in await cluster.lab.hosts[target].processes()}
-            spared = sorted(pid for pid in pids if not self._shows(states.get(pid)))
-            if spared:
-                return Effect(False, f"{target}: these PIDs are still running: {', '.join(map(str, spared))}")
-            count += len(pids)
-        ended = "suspended" if self.number is signal.SIGSTOP else "terminated"
-        if (process := str(injection.params["process"])) in _parents(cluster):
-            return Effect(True, f"the {process} was {ended}; its child processes were not signalled")
-        return Effect(True, f"{process}: {plural(count, 'process', 'processes')} {ended}")
+            effects.append(await signal_effect(cluster.lab.hosts[target], pids, process, pauses=pauses))
+        effect = on_every_target(effects)
+        if effect.bit and process in _parents(cluster):
+            return Effect(True, f"{effect.words}; its child processes were not signalled")
+        return effect
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """Detect that a paused process has resumed or died, or that a terminated process has been restarted."""
@@ -109,10 +106,9 @@ class ProcessSignal(OnProcesses):
         host = cluster.lab.hosts[target]
         if self.number is signal.SIGSTOP:
             return await pause_ended(host, before, process)
-        if host.is_on and set(await find(cluster, target, process)).difference(before):
-            ending = Ending.LEAKED if self.lasts else Ending.RECOVERED
-            return End(ending, f"{process} on {target} was restarted")
-        return None
+        running = dict.fromkeys(await find(cluster, target, process) if host.is_on else (), "R")
+        end = SignalledProcesses(process, target, before, running, pauses=False).end()
+        return End(Ending.LEAKED, end.evidence) if end and self.lasts else end
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Resume paused processes or wait for terminating ones to exit, then start any missing services."""
@@ -124,10 +120,6 @@ class ProcessSignal(OnProcesses):
             if self.number is signal.SIGSTOP and host.is_on:
                 await host.signal(signal.SIGCONT, pids=pids_of(injection, "pids", target))
         await bring_back(cluster, injection.targets)
-
-    def _shows(self, state: str | None) -> bool:
-        """Return whether a process state shows the signal's effect. None means gone, and Z means a zombie."""
-        return state in (None, "Z") or (self.number is signal.SIGSTOP and state in ("T", "t"))
 
 
 async def find(cluster: Cluster, node: str, process: str) -> list[int]:
@@ -175,16 +167,30 @@ def process_name(cluster: Cluster, node: str, process: str) -> str:
     Raises ConfigError if the node has no such process.
     """
     names = process_names(cluster, node)
-    if process == MANAGER and names:
-        return names[0]
-    if process == SERVER and names:
-        kind = _service_kind(cluster, node)
-        return kind.processes[-1] if kind is not None and kind.processes else names[-1]
-    names = (*names, *(parent for parent, tree in _parents(cluster).items() if tree in names))
-    if process not in names:
-        has = f"choose one of: {', '.join(names)}" if names else None
-        raise ConfigError(f"{node} has no process named {process}", hint=has)
-    return process
+    if process == MANAGER and len(names) == 1:
+        return names[0]  # a clean stop of a node without a manager stops its server
+    if process == SERVER and names and (kind := _service_kind(cluster, node)) and kind.processes:
+        return kind.processes[-1]
+    parents = [parent for parent, tree in _parents(cluster).items() if tree in names]
+    return program_named(node, process, names, parents)
+
+
+def program_named(host: str, process: str, main: Sequence[str], others: Iterable[str] = ()) -> str:
+    """Return the program that the parameter ``process`` means on a host, in any place. Raises ConfigError.
+
+    Args:
+        main: The host's programs, from its cluster manager to its server.
+        others: The programs that are known only by their own names.
+    """
+    programs = {name: name for name in (*main, *others)}
+    if main:
+        programs[SERVER] = main[-1]
+    if len(main) > 1:
+        programs[MANAGER] = main[0]
+    if process not in programs:
+        hint = f"choose one of: {', '.join(programs)}" if programs else None
+        raise ConfigError(f"{host} has no process named {process}", hint=hint)
+    return programs[process]
 
 
 PROCESS_KILL = ProcessSignal(

@@ -121,7 +121,10 @@ def _parameters(params: Iterable[Description]) -> Rows:
 
 def _fault(fault: Description) -> dict[str, Rows]:
     return {
-        "Behavior": [("duration", "lasts until it is healed" if fault["lasts"] else "happens once")],
+        "Behavior": [
+            ("duration", "lasts until it is healed" if fault["lasts"] else "happens once"),
+            ("places", "; ".join([", ".join(fault["places"]), *fault["conditions"]])),
+        ],
         "Parameters (--set NAME=VALUE)": _parameters(fault["params"]),
         "Targets (--on TARGET), if the cluster has them": fault["targets"].items(),
     }

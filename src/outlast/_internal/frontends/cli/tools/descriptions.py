@@ -35,6 +35,7 @@ from outlast._internal.frontends.cli.tools.catalogue import (
     leading_comment,
     workload_about,
 )
+from outlast._internal.places.fault_places import offer_of
 from outlast._internal.results.checkers.definition import LIMITS, Limit
 
 Description = dict[str, Any]
@@ -119,7 +120,7 @@ def _limit(drill: DrillSpec, name: str, limit: Limit | None) -> Description:
 
 
 def describe_fault(name: str) -> Description:
-    """Describe a fault with its parameters and targets."""
+    """Describe a fault with its parameters, targets and places."""
     kind = fault(name)
     return {
         "name": name,
@@ -127,6 +128,8 @@ def describe_fault(name: str) -> Description:
         "lasts": kind.lasts,
         "params": [asdict(param) for param in kind.params],
         "targets": valid_targets(kind),
+        "places": list(map(str, offer_of(kind).places)),
+        "conditions": list(map(str, offer_of(kind).conditions)),
         "step": f"{{at: 5s, fault: {name}, on: {kind.on}{', heal: 20s' if kind.lasts else ''}}}",
         "command": f"outlast inject {name} --on {kind.on}",
     }

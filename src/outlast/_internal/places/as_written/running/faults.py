@@ -17,32 +17,26 @@ from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ConfigError, StalledError
 from outlast._internal.base.secrets import redacted_value, secrets_in
 from outlast._internal.deployment.services import STORES
-from outlast._internal.drill.faults.base import Effect, Fault, Injection, Mechanism, Param, number
+from outlast._internal.drill.faults.base import Effect, Fault, Injection, Param, number
 from outlast._internal.drill.faults.host.host_state import bring_back
 from outlast._internal.drill.faults.network.net_fault import planned_rules
-from outlast._internal.drill.faults.network.net_partition import Hosts, NetPartition, partition
+from outlast._internal.drill.faults.network.net_partition import Hosts, NetPartition
 from outlast._internal.drill.faults.operator_commands import Operation
 from outlast._internal.drill.faults.process.dcs import DcsSignal
 from outlast._internal.drill.faults.process.process_signal import ProcessSignal
 from outlast._internal.drill.faults.process.stop_all import StopAll
 from outlast._internal.lab.interfaces.base import Cluster
-from outlast._internal.lab.net.base import Rule
-from outlast._internal.places.as_written.section import SYSTEM, facts_of
+from outlast._internal.places.as_written.running.service_faults import OnSealedHosts
+from outlast._internal.places.as_written.section import facts_of
+from outlast._internal.places.fault_places import FaultPlace, offer_of
 
 if TYPE_CHECKING:
     from outlast._internal.places.as_written.running.control import HostControl
 
-_UNSUPPORTED: Final = ("memory_limit", "disk_slow", "disk_read_only", "power_loss", "mistake", "backup")
-_UNSUPPORTED_MECHANISMS: Final = (Mechanism.FILE, Mechanism.CERTIFICATE, Mechanism.UPGRADE)
-"""The fault mechanisms that are not supported in a lab that runs the user's own files.
-
-Like most faults in `_UNSUPPORTED`, they need block devices, paths, certificates or backups that exist only in a lab
-whose configuration Outlast generates.
-"""
 _PARTIAL_PARTITIONS: Final = ("majority-ring", "dcs-only", "replication-only")
 
 
-class RunCommand(Operation):
+class RunCommand(OnSealedHosts, Operation):
     """Runs a shell command on a host, as a step of a runbook. If the command fails or hangs, the drill fails."""
 
     name = "command"
@@ -52,17 +46,6 @@ class RunCommand(Operation):
         Param("user", "root", "", "the user who runs it"),
         Param("timeout_s", 60.0, "s", "how long it may take"),
     )
-
-    def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Return why the fault is unavailable, or None if the lab runs the user's own files.
-
-        Only the hosts of such a lab are sandboxed, and the user's commands must not run outside a sandbox.
-        """
-        return (
-            None
-            if cluster.spec.system == SYSTEM
-            else "it requires a directory of your own files (--system DIR)"
-        )
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
         """Raise ConfigError for an invalid timeout, user or command, or for a command that contains a secret."""
@@ -202,29 +185,15 @@ class OwnPortsPartition(NetPartition):
             self._listening = tuple(sorted(await _control(cluster).dcs_ports()))
         return await super().prepare(cluster, targets, params, rng)
 
-    def rules(
-        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
-    ) -> list[Rule]:
-        """Return the standard partition rules, with the user's DCS or PostgreSQL ports instead of the defaults."""
+    def hosts(self, cluster: Cluster) -> Hosts:
+        """Return the lab's hosts, with the user's ports instead of the defaults."""
         facts = facts_of(cluster.spec)
-        servers = sorted({host["port"] for host in facts["hosts"].values()} - {0})
-        stores = dict.fromkeys((*self._listening, *facts["dcs_ports"]))
-        ports = tuple(stores if params["kind"] == "dcs-only" else servers)
-        if params["kind"] == "dcs-only" and facts["manager"] == "patroni" and not cluster.spec.dcs:
-            # With Patroni's built-in Raft, the nodes themselves form the DCS. Cut the targets off from all hosts,
-            # but only on the Raft ports.
-            isolation = super().rules(cluster, targets, {**params, "kind": "isolate"}, rng)
-            return [replace(rule, ports=ports) for rule in isolation]
-        ensemble = tuple(name for name, host in facts["hosts"].items() if "zookeeper" in host["units"])
-        if params["kind"] == "dcs-only" and params["peers"] == "all" and ensemble:
-            # ZooKeeper's observers do not vote, but they forward a node's requests to the leader.
-            groups = Hosts.of(cluster)
-            groups = replace(groups, dcs=tuple(dict.fromkeys((*groups.dcs, *ensemble))))
-            cuts = partition(groups, targets, "dcs-only", str(params["clients"]), rng)
-            return [replace(rule, ports=ports) for rule in cuts]
-        return [
-            replace(rule, ports=rule.ports and ports) for rule in super().rules(cluster, targets, params, rng)
-        ]
+        programs = {name: host["units"] for name, host in facts["hosts"].items()}
+        return replace(
+            Hosts.of(cluster).with_whole_dcs(programs),
+            dcs_ports=tuple(dict.fromkeys((*self._listening, *facts["dcs_ports"]))),
+            postgres_ports=tuple(sorted({host["port"] for host in facts["hosts"].values()} - {0})),
+        )
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Apply the rules, and take the shared directories away from the hosts that ``_cut_off`` returns."""
@@ -262,11 +231,7 @@ def adapted(kind: Fault) -> Fault:
         return OwnPortsPartition()
     if type(kind) is StopAll:
         return Shutdown()
-    if (
-        kind.name in _UNSUPPORTED
-        or kind.name.startswith("archive_")
-        or kind.mechanism in _UNSUPPORTED_MECHANISMS
-    ):
+    if offer_of(kind).places == (FaultPlace.LAB,):
         kind = copy.copy(kind)
         reason = "it does not support files that run as written; use it on a cluster file from outlast import"
         vars(kind)["unavailable_reason"] = lambda _cluster: reason

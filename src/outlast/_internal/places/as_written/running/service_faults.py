@@ -27,7 +27,7 @@ DRAIN_S: Final = 3.0
 
 The workload keeps its connections open, so without this limit the stop could last until the unit's timeout.
 """
-_POOLERS: Final = ("pgbouncer", "pgpool")
+POOLERS: Final = ("pgbouncer", "pgpool")
 _NEEDS_OWN_FILES: Final = "it requires a directory of your own files (--system DIR)"
 
 
@@ -38,7 +38,7 @@ async def _draining(
     stopping = asyncio.create_task(stop)
     try:
         while not (await asyncio.wait({stopping}, timeout=DRAIN_S))[0]:
-            for program in set(_POOLERS).intersection(programs):
+            for program in set(POOLERS).intersection(programs):
                 if pids := await control.process_ids(host, program):
                     await control.lab.hosts[host].signal(signal.SIGKILL, pids=pids)
         stopping.result()
@@ -46,7 +46,17 @@ async def _draining(
         stopping.cancel()
 
 
-class ServiceStop(Fault):
+class OnSealedHosts(Fault):
+    """A fault that needs the sandboxed hosts of a lab that runs the user's own files.
+
+    Only those hosts have units, and the user's commands must not run outside a sandbox.
+    """
+
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
+        return None if cluster.spec.system == SYSTEM else _NEEDS_OWN_FILES
+
+
+class ServiceStop(OnSealedHosts):
     """Stops a service with ``systemctl stop``.
 
     Unlike ``process_stop``, this uses the unit's stop settings, also stops the units that require the service, and
@@ -54,13 +64,9 @@ class ServiceStop(Fault):
     """
 
     name = "service_stop"
-    about = "stop a service with systemctl on a host whose files run as written"
+    about = "stop a service with systemctl"
     mechanism = Mechanism.SIGNAL
     params = (Param("process", "manager", "", "the program whose unit is stopped, such as pgbouncer"),)
-
-    def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Return a reason unless the lab runs the user's files on sandboxed hosts. Only those hosts have units."""
-        return None if cluster.spec.system == SYSTEM else _NEEDS_OWN_FILES
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
         """Reject a program that has no unit on a target."""
@@ -111,15 +117,11 @@ class ServiceStop(Fault):
         await bring_back(cluster, injection.targets)
 
 
-class HostShutdown(HostPowerOff):
+class HostShutdown(OnSealedHosts, HostPowerOff):
     """Shuts a host down cleanly. Healing the fault boots the host, which then starts only its enabled units."""
 
     name = "host_shutdown"
-    about = "stop a host's services in order and power it off, where your files run as written"
-
-    def unavailable_reason(self, cluster: Cluster) -> str | None:
-        """Return a reason unless the lab runs the user's files on sandboxed hosts. Only those hosts have units."""
-        return None if cluster.spec.system == SYSTEM else _NEEDS_OWN_FILES
+    about = "stop a host's services in order and power it off"
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Stop the services of all targets at once, and then power the hosts off."""

@@ -10,10 +10,18 @@ from collections.abc import Mapping, Sequence
 from typing import Final, cast
 
 from outlast._internal.base.documents import JSON
-from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.drill.faults.base import Effect, End, Fault, Injection, number, of_target
-from outlast._internal.drill.faults.process.process_signal import MANAGER, SERVER
+from outlast._internal.drill.faults.network.net_partition import Hosts
+from outlast._internal.drill.faults.process.process_signal import program_named
+from outlast._internal.drill.faults.proofs import (
+    KNOCK_S,
+    SignalledProcesses,
+    cut_effect,
+    on_every_target,
+    require_links,
+)
 from outlast._internal.lab.hosts.attached import remote_agent
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.net import nft
@@ -23,11 +31,9 @@ from outlast._internal.lab.net.ruleset import cable_table, cut_table, remove_tab
 from outlast._internal.places.attached.containers.machines import ContainerMachines
 from outlast._internal.results.history.history import Ending
 
-_KNOCK_S: Final = 0.5
 _ANY_PORT: Final = 9
 """The port used to test whether a container is reachable. Nothing listens on it, so "refused" means reachable."""
 _VRRP_GROUP: Final = "224.0.0.18"
-_EXIT_S: Final = 5.0
 _STOP_S: Final = {"dcs_kill": 0, "service_stop": 2}
 """The seconds before a stopping container is killed, by fault.
 
@@ -61,7 +67,7 @@ class _ContainerFault(Fault):
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         effects = await asyncio.gather(*(self.proof(host, injection) for host in injection.targets))
-        return Effect(all(effect.bit for effect in effects), "; ".join(effect.words for effect in effects))
+        return on_every_target(effects)
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         await asyncio.gather(*(self.undo(cluster, host, injection) for host in injection.targets))
@@ -101,7 +107,7 @@ class _SilentContainer(_ContainerFault):
         if (state := await self.machines.state(host)) != "paused":
             return Effect(False, f"the container of {host} is {state}")
         for address in self.machines.containers[host].addresses.values():
-            if await asyncio.to_thread(remote_agent.knock, address, _ANY_PORT, _KNOCK_S, False) != "silent":
+            if await asyncio.to_thread(remote_agent.knock, address, _ANY_PORT, KNOCK_S, False) != "silent":
                 return Effect(False, f"{host} still responds at {address}")
         return Effect(True, f"{host} runs nothing, and does not respond on the network")
 
@@ -145,49 +151,31 @@ class _SignalledProgram(_ContainerFault):
     """
 
     def _program(self, host: str, params: Mapping[str, JSON]) -> str:
-        programs, stated = self.machines.containers[host].programs, str(params["process"])
-        return {MANAGER: programs[0], SERVER: programs[-1]}.get(stated, stated)
+        return program_named(host, str(params["process"]), self.machines.containers[host].programs)
 
     async def observe(self, host: str, params: Mapping[str, JSON]) -> JSON:
-        """Return the start time of each of the program's processes. PIDs would repeat in a restarted container."""
-        return [
-            process.started for process in await self.machines.processes(host, self._program(host, params))
-        ]
+        """Return the PID and the start time of each of the program's processes."""
+        running = await self.machines.processes(host, self._program(host, params))
+        return [[process.pid, process.started] for process in running]
+
+    async def _signalled(self, host: str, injection: Injection) -> SignalledProcesses:
+        program, states = self._program(host, injection.params), {}
+        started = dict(cast("list[tuple[int, int]]", of_target(injection, "before", host)))
+        for process in await self.machines.processes(host, program):
+            # PIDs repeat in a restarted container, so a new process is listed under a PID that cannot exist.
+            is_new = started.get(process.pid) != process.started
+            states[-process.pid if is_new else process.pid] = "T" if process.is_stopped else "R"
+        return SignalledProcesses(program, host, list(started), states, self.name == "process_pause")
 
     async def inject(self, host: str, injection: Injection) -> None:
         sent = signal.SIGSTOP if self.name == "process_pause" else signal.SIGKILL
         await self.machines.signal(host, self._program(host, injection.params), sent)
 
     async def proof(self, host: str, injection: Injection) -> Effect:
-        program = self._program(host, injection.params)
-        if not (before := cast("list[int]", of_target(injection, "before", host))):
-            return Effect(False, f"{program} was not running on {host}")
-        for _ in range(int(scaled(_EXIT_S) * 10)):  # a signal takes effect when its process is next scheduled
-            left = [
-                process
-                for process in await self.machines.processes(host, program)
-                if process.started in before
-            ]
-            if self.name == "process_pause" and left and all(process.is_stopped for process in left):
-                return Effect(True, f"{program} on {host} is suspended")
-            if self.name != "process_pause" and not left:
-                return Effect(True, f"{program} on {host} was killed")
-            await asyncio.sleep(0.1)
-        return Effect(False, f"{program} on {host} is still running")
+        return (await self._signalled(host, injection)).effect()
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
-        """Return how the fault ended if the program is running again, or else None."""
-        (host,) = injection.targets
-        program, before = (
-            self._program(host, injection.params),
-            cast("list[int]", of_target(injection, "before", host)),
-        )
-        running = [
-            process for process in await self.machines.processes(host, program) if not process.is_stopped
-        ]
-        if running and running[0].started not in before:
-            return End(Ending.RECOVERED, f"{program} on {host} was restarted")
-        return End(Ending.LEAKED, f"{program} on {host} is running again") if running else None
+        return (await self._signalled(injection.targets[0], injection)).end()
 
     async def undo(self, cluster: Cluster, host: str, injection: Injection) -> None:
         program = self._program(host, injection.params)
@@ -223,23 +211,22 @@ class _CrashingProgram(_SignalledProgram):
 class _CutContainer(_ContainerFault):
     """Drops the packets between a container and its peers, on all their networks. Direct clients still reach it."""
 
-    def _far_end(self, host: str, params: Mapping[str, JSON]) -> tuple[list[str], list[int]]:
-        """Return the peers to cut off and the ports to block. An empty list of ports means all traffic."""
-        containers, facts = self.machines.containers, self.machines.facts
+    def _far_end(self, host: str, params: Mapping[str, JSON]) -> tuple[list[str], tuple[int, ...]]:
+        """Return the peers to cut off and the ports to block. No ports means all traffic."""
+        containers, facts, kind = self.machines.containers, self.machines.facts, str(params["kind"])
+        if kind not in ("isolate", "dcs-only", "replication-only") or params["clients"] != "none":
+            raise ConfigError(f"containers cannot be partitioned with kind={kind}")
         servers = {name: container.port for name, container in containers.items() if container.port}
-        # ZooKeeper's observers do not vote, but they forward a node's requests to the leader.
-        ensemble = [name for name, container in containers.items() if "zookeeper" in container.programs]
-        stores = list(dict.fromkeys((*facts["dcs"], *ensemble)))
-        kinds = {
-            "isolate": (list(containers), []),
-            "dcs-only": (stores or list(servers), facts["dcs_ports"]),
-            "replication-only": (list(servers), sorted(set(servers.values()))),
-        }
-        if params["kind"] not in kinds or params["clients"] != "none":
-            raise ConfigError(f"containers cannot be partitioned with kind={params['kind']}")
-        peers, ports = kinds[str(params["kind"])]
-        named = peers if params["peers"] == "all" else str(params["peers"]).split(",")
-        return [name for name in named if name != host], ports
+        hosts = Hosts(
+            nodes=tuple(servers),
+            dcs=tuple(facts["dcs"]),
+            others=tuple(containers),
+            clients=(),
+            dcs_ports=tuple(facts["dcs_ports"]),
+            postgres_ports=tuple(sorted(set(servers.values()))),
+        ).with_whole_dcs({name: container.programs for name, container in containers.items()})
+        named = hosts.peers(kind) if params["peers"] == "all" else str(params["peers"]).split(",")
+        return [name for name in named if name != host], hosts.ports(kind)
 
     async def observe(self, host: str, params: Mapping[str, JSON]) -> JSON:
         """Return the addresses and ports of the peers that respond."""
@@ -250,10 +237,8 @@ class _CutContainer(_ContainerFault):
             for network, address in containers[peer].addresses.items()
             if network in containers[host].addresses
         ]
-        if not (reached := await self.machines.call(host, "responding", places=places, timeout_s=scaled(2))):
-            raise HostError(
-                f"cannot test the partition: {host} reaches none of its peers even before the fault"
-            )
+        reached = await self.machines.call(host, "responding", places=places, timeout_s=scaled(2))
+        require_links(host, _addresses(reached))
         return cast("JSON", reached)
 
     def _tables(self, host: str, injection: Injection) -> dict[str, str]:
@@ -265,20 +250,21 @@ class _CutContainer(_ContainerFault):
         (peers, ports), tables = self._far_end(host, injection.params), self._tables(host, injection)
         far = [address for peer in peers for address in self.machines.containers[peer].addresses.values()]
         own, others = tuple(tables), (*far, _VRRP_GROUP)
-        rules = [Rule(own, others, ports=tuple(ports)), Rule(others, own, ports=tuple(ports))]
+        rules = [Rule(own, others, ports=ports), Rule(others, own, ports=ports)]
         await self._filter(host, *(cut_table(name, rules, address) for address, name in tables.items()))
 
     async def proof(self, host: str, injection: Injection) -> Effect:
         places = of_target(injection, "before", host)
-        if await self.machines.call(host, "responding", places=places, timeout_s=_KNOCK_S):
-            return Effect(False, f"{host} can still reach its peers")
-        return Effect(
-            True, f"{host} can no longer reach {', '.join(self._far_end(host, injection.params)[0])}"
-        )
+        reached = await self.machines.call(host, "responding", places=places, timeout_s=scaled(KNOCK_S))
+        return cut_effect(host, self._far_end(host, injection.params)[0], _addresses(reached))
 
     async def undo(self, cluster: Cluster, host: str, injection: Injection) -> None:
         names = self._tables(host, injection).values()
         await self._filter(host, *(remove_table(nft.FAMILY_IPV4, name) for name in names))
+
+
+def _addresses(places: list[object]) -> list[str]:
+    return [address for address, _port in cast("list[tuple[str, int]]", places)]
 
 
 CONTAINER_FAULTS: Final[Mapping[str, type[_ContainerFault]]] = {

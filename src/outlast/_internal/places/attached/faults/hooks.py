@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from outlast._internal.base.errors import HostError
 from outlast._internal.drill.faults.base import Effect, Injection
+from outlast._internal.drill.faults.proofs import (
+    on_every_target,
+)
 from outlast._internal.lab.hosts.attached.transport import DOCKER
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.places.attached.faults.steps import MachineAction, SteppedFault
@@ -39,8 +42,7 @@ class HookFault(SteppedFault):
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Run the ``prove`` command for each target."""
-        effects = [await self._proof(target) for target in injection.targets]
-        return Effect(all(effect.bit for effect in effects), "; ".join(effect.words for effect in effects))
+        return on_every_target([await self._proof(target) for target in injection.targets])
 
     def _hook(self, target: str) -> FaultHook:
         return self.attached.hooks[self.name]

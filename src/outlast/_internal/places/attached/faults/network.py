@@ -21,6 +21,12 @@ from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.drill.faults.base import Effect, Injection
 from outlast._internal.drill.faults.network.link_fault import around, far_ends, ports_of
 from outlast._internal.drill.faults.network.net_partition import Hosts, partition
+from outlast._internal.drill.faults.proofs import (
+    KNOCK_S,
+    cut_effect,
+    on_every_target,
+    require_links,
+)
 from outlast._internal.lab.hosts.attached.network_use import NetworkUse
 from outlast._internal.lab.hosts.attached.transport import RemoteAgentClient
 from outlast._internal.lab.interfaces.base import Cluster
@@ -35,7 +41,6 @@ from outlast._internal.postgres.faults.sql_fault import rows
 from outlast._internal.postgres.servers.remote_probe import is_local
 from outlast._internal.postgres.servers.wal_consumers import STANDBYS
 
-KNOCK_S: Final = 0.5
 _STANDBYS: Final = f"SELECT host(client_addr) FROM {STANDBYS} r"
 
 
@@ -62,16 +67,9 @@ class RemotePartition(SteppedFault):
             answering(agent, cut.probes, scaled(4 * KNOCK_S)),
             answering(agent, cut.alias_probes, scaled(KNOCK_S)),
         )
-        dcs = cut.probes.keys() & set(self.attached.dcs)
-        if self.name == "net_partition" and dcs and not dcs & reached.keys():
-            raise HostError(
-                f"{target} cannot connect to {', '.join(sorted(dcs))}; check `dcs` in the cluster file"
-            )
         action.before = reached | aliases
-        if not action.before:
-            raise HostError(
-                f"cannot test the partition: {target} cannot reach any of the selected peers even before the fault"
-            )
+        dcs = cut.probes.keys() & self.attached.dcs if self.name == "net_partition" else ()
+        require_links(target, action.before, dcs)
         return action
 
     async def check_lifelines(self, target: str, params: Mapping[str, JSON]) -> None:
@@ -79,13 +77,12 @@ class RemotePartition(SteppedFault):
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Check that the connections which worked before the fault now fail."""
-        words = []
+        effects = []
         for action in actions_of(injection):
             agent = await self.machines.agent(action.machine)
-            if reached := await answering(agent, action.before, scaled(KNOCK_S)):
-                return Effect(False, f"{action.machine} can still reach {', '.join(reached)}")
-            words.append(f"{action.machine} can no longer reach {', '.join(action.before)}")
-        return Effect(True, "; ".join(words))
+            reached = await answering(agent, action.before, scaled(KNOCK_S))
+            effects.append(cut_effect(action.machine, action.before, reached))
+        return on_every_target(effects)
 
     async def _plan(self, target: str, injection: Injection) -> tuple[MachineCut, Sequence[Lifeline]]:
         """Return what the target must drop, and what it must spare. Raises HostError or LifelineError."""

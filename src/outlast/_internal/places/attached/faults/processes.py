@@ -3,12 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final
 
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.base.wording import plural
 from outlast._internal.drill.faults.base import Effect, End, Injection
-from outlast._internal.drill.faults.process.process_signal import MANAGER, SERVER
+from outlast._internal.drill.faults.process.process_signal import program_named
+from outlast._internal.drill.faults.proofs import (
+    KNOCK_S,
+    SignalledProcesses,
+    on_every_target,
+    require_one_instance,
+)
 from outlast._internal.lab.hosts.attached.remote_agent import Step
 from outlast._internal.lab.hosts.attached.transport import DOCKER
 from outlast._internal.lab.interfaces.base import Cluster
@@ -17,8 +23,6 @@ from outlast._internal.places.attached.faults.silence import add_silence, respon
 from outlast._internal.places.attached.faults.steps import MachineAction, SteppedFault, actions_of
 from outlast._internal.places.attached.refusals import program_of
 from outlast._internal.results.history.history import Ending
-
-KNOCK_S: Final = 0.5
 
 
 class RemoteSignal(SteppedFault):
@@ -59,13 +63,7 @@ class RemoteSignal(SteppedFault):
             return
         for target in targets:
             own = self._node_programs(target)
-            if program not in (*own, *self.attached.host(target).units):
-                aliases = [MANAGER, SERVER][2 - len(own) :]
-                known = dict.fromkeys((*aliases, *own, *self.attached.host(target).units))
-                raise ConfigError(
-                    f"{target} has no process named {params['process']}",
-                    hint=f"choose one of: {', '.join(known)}",
-                )
+            program_named(target, program, own, self.attached.host(target).units)
             if self._kills and program not in (*own, *self.units.of(target)):
                 raise ConfigError(f"{program} has no unit on {target}, so nothing could start it again")
 
@@ -131,9 +129,7 @@ class RemoteSignal(SteppedFault):
             raise ConfigError(
                 f"{target}: killing that process would stop its container, including the agent that undoes the fault"
             )
-        running = await self._signal(action, which, kills=self._kills)
-        if (count := sum(parent not in action.before[which] for _pid, _state, parent in running)) != 1:
-            raise HostError(f"{target}: expected one instance of {which}, found {count}")
+        require_one_instance(which, target, await self._signal(action, which, kills=self._kills))
         if 1 in action.before[which]:
             raise HostError(
                 f"{target}: {which} is PID 1 in its container, so it ignores signals sent from inside the container"
@@ -181,48 +177,47 @@ class RemoteSignal(SteppedFault):
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Check that the processes are gone or stopped. After a host fault, a peer must also get no response."""
-        signalled = set()
+        effects = []
+        peer = next((node.name for node in self.attached.nodes if node.name not in injection.targets), None)
         for action in actions_of(injection):
-            agent = await self.machines.agent(action.machine)
-            for which, pids in action.before.items():
-                running = await agent.ask("processes", which=which)
-                if spared := [pid for pid, state, _ in running if pid in pids and state not in "Tt"]:
-                    return Effect(False, f"{action.machine}: processes {spared} are still running")
-                signalled |= {(action.machine, pid) for pid in pids}
-            peer = next(
-                (node.name for node in self.attached.nodes if node.name not in injection.targets), None
+            programs = await self._signalled(action)
+            if not self._whole_host:
+                effects += [program.effect() for program in programs]
+                continue
+            for program in programs:  # a unit may have no process, or one that has exited by itself
+                if program.states.keys() & program.pids and not (effect := program.effect()).bit:
+                    return effect
+            host = self.attached.host(action.machine)
+            if peer and (responding := await responding_addresses(self.machines, host, peer, KNOCK_S)):
+                return Effect(False, f"{host.name} still responds to {peer} at {', '.join(responding)}")
+            count = plural(len({pid for program in programs for pid in program.pids}), "process", "processes")
+            outcome = "terminated" if self._kills else "suspended"
+            effects.append(
+                Effect(True, f"{count} {outcome}, and {host.name} does not respond on the network")
             )
-            if self._whole_host and peer is not None:
-                host = self.attached.host(action.machine)
-                if responding := await responding_addresses(self.machines, host, peer, KNOCK_S):
-                    return Effect(False, f"{host.name} still responds to {peer} at {', '.join(responding)}")
-        silent = ", and the host does not respond on the network" if self._whole_host else ""
-        return Effect(
-            True,
-            f"{len(signalled)} {'process was' if len(signalled) == 1 else 'processes were'} "
-            f"{'killed' if self._kills else 'stopped'}{silent}",
-        )
+        return on_every_target(effects)
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """Return how the fault has ended by itself, or None if it is still active.
 
-        It has ended if a killed process was restarted (by systemd, say), or if a paused process was resumed or
-        replaced.
+        A restarted process does not end a fault on a whole host, because the packet filter hides the process from
+        other hosts. A lost agent is reported by ``heal``.
         """
-        (target,) = injection.targets
-        action = next(action for action in actions_of(injection) if action.machine == target)
-        agent = await self.machines.agent(target)
+        action = next(action for action in actions_of(injection) if action.machine in injection.targets)
+        await self.machines.agent(action.machine)  # connecting again reveals a reboot
         if self._whole_host and self._kills:
-            # A restarted process does not end a simulated power-off, because the packet filter hides the process from
-            # other hosts. A lost agent is reported by heal(), not here.
             return None
-        for which, before in action.before.items():
-            states = {pid: state for pid, state, _ in await agent.ask("processes", which=which)}
-            program = (
-                "PostgreSQL" if which.startswith("/") else which.removeprefix("unit ").partition(" of ")[0]
-            )
-            if not self._kills and any(states.get(pid) in ("R", "S") for pid in before):
-                return End(Ending.LEAKED, f"{program} on {target} is running again")
-            if states and states.keys().isdisjoint(before) and not self._whole_host:
-                return End(Ending.RECOVERED, f"{program} on {target} was restarted")
+        for program in await self._signalled(action):
+            if (end := program.end()) and (end.ending is Ending.LEAKED or not self._whole_host):
+                return end
         return None
+
+    async def _signalled(self, action: MachineAction) -> list[SignalledProcesses]:
+        """Return the present state of each program that an action has signalled."""
+        agent, programs = await self.machines.agent(action.machine), []
+        paused = {step["to"] for step in action.steps if step.get("signal") == "SIGSTOP"}
+        for which, pids in action.before.items():
+            states = {pid: state for pid, state, _parent in await agent.ask("processes", which=which)}
+            name = "postgres" if which.startswith("/") else which.removeprefix("unit ").partition(" of ")[0]
+            programs.append(SignalledProcesses(name, action.machine, pids, states, which in paused))
+        return programs

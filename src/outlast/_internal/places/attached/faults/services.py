@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final
 
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ConfigError, HostError
@@ -11,12 +10,10 @@ from outlast._internal.drill.faults.base import Effect, End, Injection
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.sealed_hosts import SHUTDOWN_S
 from outlast._internal.lab.interfaces.wait import wait_for
-from outlast._internal.places.as_written.running.service_faults import DRAIN_S
+from outlast._internal.places.as_written.running.service_faults import DRAIN_S, POOLERS
 from outlast._internal.places.attached.faults.steps import MachineAction, SteppedFault, actions_of
 from outlast._internal.places.attached.refusals import program_of, shared_refusal
 from outlast._internal.results.history.history import Ending
-
-_POOLERS: Final = ("pgbouncer", "pgpool")
 
 
 class UnitStop(SteppedFault):
@@ -52,7 +49,7 @@ class UnitStop(SteppedFault):
         action.before["unit"] = unit
         action.afterwards = self.units.steps("start", stopped[1:])
         # Kill a pooler after DRAIN_S, because it may wait forever for the workload's clients to disconnect.
-        if program in _POOLERS:
+        if program in POOLERS:
             selector = self.units.selector(target, program)
             action.steps.append({"signal": "SIGKILL", "to": selector, "after_s": DRAIN_S})
         return action

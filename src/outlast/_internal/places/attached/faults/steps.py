@@ -71,6 +71,12 @@ class MachineAction:
         ]
 
 
+def action_details(actions: Sequence[MachineAction]) -> dict[str, JSON]:
+    """Return the details of an injection that consists of these actions."""
+    means: list[JSON] = [in_words(step) for action in actions for step in action.steps]
+    return {"actions": [asdict(action) for action in actions], "mechanisms": means}
+
+
 def actions_of(injection: Injection) -> list[MachineAction]:
     """Return the planned steps of an injected fault, grouped by machine, or [] if the fault needs no agent."""
     return [MachineAction(**action) for action in cast("Any", injection.details.get("actions", []))]
@@ -100,9 +106,7 @@ class SteppedFault(Fault):
         for action in (action for action in actions if action.machine != HERE):
             action.boot = self.machines.states[action.machine].boot
             action.services = await self.units.expected_after_boot(action.machine)
-        means: list[JSON] = [in_words(step) for action in actions for step in action.steps]
-        details: dict[str, JSON] = {"actions": [asdict(action) for action in actions], "mechanisms": means}
-        return Injection(self.name, targets, params, details)
+        return Injection(self.name, targets, params, action_details(actions))
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Send each agent its steps together with those that undo them."""

@@ -17,6 +17,9 @@ from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import HostError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.drill.faults.base import Effect, End, Injection, Param, flag
+from outlast._internal.drill.faults.proofs import (
+    KNOCK_S,
+)
 from outlast._internal.drill.faults.targets import resolve
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.net.base import CUT, Rule
@@ -32,7 +35,6 @@ if TYPE_CHECKING:
     from outlast._internal.lab.hosts.attached.transport import RemoteAgentClient
     from outlast._internal.places.kubernetes.cluster import KubernetesCluster
 
-_KNOCK_S: Final = 0.5
 _CONTROL_PLANE: Final = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
 _LEASES: Final = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
@@ -104,7 +106,7 @@ class NodeCut(KubernetesFault):
         """Check that the node reaches the API server, and create the table."""
         attached, details = in_kubernetes(cluster), injection.details
         agent = await _agent(attached, _machine(injection))
-        if not await _reaches_api(agent, injection, 4 * _KNOCK_S):
+        if not await _reaches_api(agent, injection, 4 * KNOCK_S):
             raise HostError(
                 f"the node {agent.name} cannot reach the API server's endpoints even before the fault"
             )
@@ -116,7 +118,7 @@ class NodeCut(KubernetesFault):
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Verify that the node no longer reaches the API server, and note when its kubelet last did."""
         held = _held(cluster, injection)
-        if await _reaches_api(held.agent, injection, _KNOCK_S):
+        if await _reaches_api(held.agent, injection, KNOCK_S):
             return Effect(False, f"the node {held.agent.name} can still reach the API server")
         held.before.setdefault("heartbeat", await _heartbeat(in_kubernetes(cluster), held.agent.name))
         return Effect(True, f"the node {held.agent.name} can no longer reach the API server")
