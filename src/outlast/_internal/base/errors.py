@@ -110,6 +110,17 @@ class StalledError(ClusterError):
     """A cluster began an operation and did not finish it, as opposed to refusing it."""
 
 
+class RejectedFilesError(ClusterError):
+    """A cluster failed to start because of the user's files, so another attempt would fail too.
+
+    Attributes:
+        file: The user's directory or first file. No other error of the kind ``cluster`` names a file.
+    """
+
+    has_own_kind = False
+    file: str | None = None
+
+
 class TooBusyError(ClusterError):
     """A cluster operation failed while this machine was overloaded, so the cause is uncertain."""
 

@@ -12,7 +12,7 @@ from outlast._internal.deployment.formats.conf import INCLUDED_MAX, include_targ
 from outlast._internal.deployment.formats.conf_units import as_boolean, as_number
 from outlast._internal.deployment.formats.hba import hba_lines, include_of
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
-from outlast._internal.deployment.hosts import StackHost
+from outlast._internal.deployment.hosts import DATA_FILES, StackHost
 from outlast._internal.deployment.model.conf_files import read_settings, syntax_errors
 from outlast._internal.deployment.releases import version_in, version_key
 from outlast._internal.deployment.services import HostService
@@ -21,6 +21,11 @@ SEED_DIRECTORY: Final = "/etc/outlast/data"
 """The directory on a lab host for the user's files that belong in Patroni's data directory.
 
 It is used if the files are not arranged by host. They are copied after initdb, which needs an empty directory.
+"""
+CONFIG_FILES: Final = "/etc/outlast/config-files"
+"""Where the user's ``config_dir`` files are kept during Patroni's bootstrap.
+
+The bootstrap would change or reject these files if they stayed in place.
 """
 _AUTO_CONF: Final = "postgresql.auto.conf"
 _VERSIONED: Final = ("data_directory", "hba_file", "ident_file", "external_pid_file")
@@ -89,7 +94,7 @@ def patroni_server_files(
 
     The keyword arguments are Patroni's settings of the same names, or "" if they are not set.
     """
-    directories = [directory for directory in (config_dir, SEED_DIRECTORY, data_dir) if directory]
+    directories = list(filter(None, (config_dir, CONFIG_FILES, SEED_DIRECTORY, data_dir, DATA_FILES)))
     names = [custom_conf] if custom_conf else ["postgresql.base.conf", "postgresql.conf"]
     main = _find(host, directories, *names)
     stated = hba_file or read_settings(host, "postgresql", main)["hba_file"].value

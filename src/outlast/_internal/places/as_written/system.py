@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import platform
+import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Address
@@ -20,16 +21,21 @@ from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.base.extras import missing
 from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.deployment.hosts import HostFile, Stack
 from outlast._internal.deployment.services import services_of
 from outlast._internal.deployment.stack.facts import logins, sync_of, version_of
 from outlast._internal.deployment.stack.passwords import fill_passwords
 from outlast._internal.drill.workloads.config import CLIENT_HOST
+from outlast._internal.lab.clusters import lifecycle
+from outlast._internal.lab.clusters.lookup import lab_folder, write_spec
 from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.hosts.program_folders import hidden_folders
+from outlast._internal.lab.hosts.runtimes import LabPlan
 from outlast._internal.lab.interfaces import credentials
 from outlast._internal.lab.interfaces.assessment import FailureMode, ObservedSymptom, Remedy
 from outlast._internal.lab.interfaces.base import Progress
-from outlast._internal.lab.interfaces.builds import own_program
+from outlast._internal.lab.interfaces.builds import build_folders, own_program
 from outlast._internal.lab.interfaces.on_demand import on_demand
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.lab.interfaces.sealed_hosts import ENTRY_PORT
@@ -75,8 +81,10 @@ from outlast._internal.places.as_written.software.patroni_changes import is_usab
 from outlast._internal.places.as_written.software.postgres_features import provide_features, require_features
 from outlast._internal.places.as_written.software.upgrade import patroni_upgrade
 from outlast._internal.places.as_written.startup.installation import Installation
+from outlast._internal.places.as_written.startup.obstacles import require_dcs
 from outlast._internal.postgres.builds.clients import lab_build
 from outlast._internal.postgres.builds.extensions import require_extensions, with_extensions
+from outlast._internal.postgres.builds.fetch_consent import until_fetch
 from outlast._internal.postgres.builds.install import PostgresInstall
 from outlast._internal.postgres.builds.provisioning import provide_postgres
 from outlast._internal.postgres.datasets.load import check_dataset, load_dataset
@@ -86,6 +94,8 @@ from outlast._internal.postgres.own_data.section import EXTENSIONS
 from outlast._internal.results.history.assessment import FindingKind, UntestedItem
 from outlast._internal.results.history.review import REVIEW_KEY, ReviewItem
 
+_REHEARSAL_S = 7.0
+"""How long ``check_startable`` may try to start a primary, so that a refusal comes within ten seconds."""
 _UNANNOUNCED = "virtual-ip-not-announced"
 _CORRECTION_COSTS = {
     "socket-in-data-directory": "Local clients must use the new socket directory, and writes pause for "
@@ -184,6 +194,21 @@ class AsWrittenSystem(System[StackCluster]):
         check_dataset(spec)
         check_data(spec)
 
+    async def check_startable(self, spec: ClusterSpec) -> None:
+        """Rehearse the start in a temporary lab, where the real programs read the user's files.
+
+        If a program has yet to be fetched, only the checks that need no lab are made.
+        """
+        deadline_s, name = time.monotonic() + scaled(_REHEARSAL_S), lifecycle.unique_name("check")
+        spec = replace(spec, ports={}, ports_if_free=(), clocks=False)
+        with until_fetch():
+            spec = await lifecycle.provide_programs(spec, lab_folder(name), _ignore)
+            plan = LabPlan(spec.subnet, visible=[*build_folders(spec), *hidden_folders()])
+            async with lifecycle.empty_lab(spec.runtime, name, plan) as lab:
+                write_spec(lab.folder, spec)
+                _, installation = await self._make_hosts(lab, spec, _ignore)
+                await installation.rehearse(deadline_s)
+
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
         """Fetch the PostgreSQL and Patroni that the user's hosts run, if the user allows that.
 
@@ -191,18 +216,21 @@ class AsWrittenSystem(System[StackCluster]):
         """
         if self.illegal(spec):
             return spec
+        stack = stack_of(spec)
+        require_dcs(stack)
+        programs.require_programs(stack, spec.bin)
         spec = with_extensions(spec, places := check_data(spec))
         if not self.needs_own_build(spec):
             await provide_postgres(spec, progress)
-        supplied = {Path(path).stem for host in stack_of(spec).hosts for path in host.matching("*.control")}
+        supplied = {Path(path).stem for host in stack.hosts for path in host.matching("*.control")}
         require_extensions(spec, places, supplied)
-        await provide_patroni(spec, stack_of(spec), progress)
+        await provide_patroni(spec, stack, progress)
         if "postgres" not in spec.bin and not self.needs_own_build(spec):
-            await provide_features(stack_of(spec), self.postgres(spec), progress)
+            await provide_features(stack, self.postgres(spec), progress)
         spec = LabPrograms(spec, stack_of(spec), self.postgres(spec)).prepared()
-        added = login_differences(spec, stack_of(spec))
+        added = login_differences(spec, stack)
         spec = replace(spec, differences=tuple(dict.fromkeys((*spec.differences, *added))))
-        if (stated := version_of(stack_of(spec))) in (None, spec.version):
+        if (stated := version_of(stack)) in (None, spec.version):
             return spec
         chosen = LabDifference(
             file="--set version",
@@ -351,6 +379,15 @@ class AsWrittenSystem(System[StackCluster]):
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> StackCluster:
         """Create the hosts, and return once the cluster is healthy and accepts writes at the clients' address."""
+        cluster, installation = await self._make_hosts(lab, spec, progress)
+        await _publish_entry(cluster)
+        await installation.run()
+        return cluster
+
+    async def _make_hosts(
+        self, lab: Lab, spec: ClusterSpec, progress: Progress
+    ) -> tuple[StackCluster, Installation]:
+        """Create the hosts, powered off. Return their cluster, and the installation that will start it."""
         stack = stack_of(spec)
         postgres = self.postgres(spec)
         chosen = LabPrograms(spec, stack, postgres)
@@ -365,9 +402,7 @@ class AsWrittenSystem(System[StackCluster]):
         for node in spec.nodes:
             await publish(lab, spec, self.ports(spec), node)
         cluster = self.attach(lab, spec)
-        await _publish_entry(cluster)
-        await Installation(cluster, stack, postgres, progress).run()
-        return cluster
+        return cluster, Installation(cluster, stack, postgres, progress)
 
     async def populate(self, cluster: StackCluster, progress: Progress) -> None:
         """Load the dataset."""
@@ -376,6 +411,10 @@ class AsWrittenSystem(System[StackCluster]):
 
     async def load_user_data(self, cluster: StackCluster, progress: Progress) -> None:
         await load_data(cluster, progress)
+
+
+def _ignore(_step: str) -> None:
+    """Drop a progress message."""
 
 
 def _role_skips_standbys(spec: ClusterSpec, symptom: ObservedSymptom) -> bool:

@@ -19,8 +19,13 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.etcd import member_of
 from outlast._internal.deployment.model.keepalived import keepalived_of
 from outlast._internal.deployment.services import services_of, with_units
-from outlast._internal.places.as_written.differences.haproxy_gaps import fit_connections, note_haproxy_gaps
+from outlast._internal.places.as_written.differences.haproxy_gaps import (
+    fit_connections,
+    note_haproxy_gaps,
+    supply_error_pages,
+)
 from outlast._internal.places.as_written.differences.memory_gaps import fit_memory
+from outlast._internal.places.as_written.production.entry import virtual_addresses
 from outlast._internal.places.as_written.software.packages import PACKAGES
 from outlast._internal.places.as_written.software.programs import is_fetched, layers, locate
 
@@ -65,18 +70,11 @@ def note_gaps(stack: Stack) -> None:
 
     For example, memory and connection limits that are too big for the lab are reduced.
     """
-    moving = r"^[ \t]*(?:delegate_ip|ip:|VIP(?:_IP)?=).*|\bip\s+a\w*\s+add.*"
     known = {str(address.ip) for host in stack.hosts for address in host.addresses}
     known |= {str(stack.client.ip)} if stack.client else set()
     deployment = Deployment.of(with_units(stack))
     keepalived = [keepalived_of(service) for service in deployment.running("keepalived")]
-    known.update(address for configuration in keepalived for address in configuration.virtual_ipv4_addresses)
-    for file in (file for host in stack.hosts for file in host.files.values() if file.is_read):
-        known.update(
-            ADDRESS.findall(
-                " ".join(re.findall(moving, without_comments(file.text), re.MULTILINE | re.IGNORECASE))
-            )
-        )
+    known.update(virtual_addresses(deployment.stack))
     proxies = deployment.haproxy
     parsed = {source.file for haproxy in proxies for source in haproxy.sources}
     _advertise_etcd(stack)
@@ -98,6 +96,7 @@ def note_gaps(stack: Stack) -> None:
         for haproxy in (proxy for proxy in proxies if proxy.service.host.name == host.name):
             note_haproxy_gaps(stack, haproxy, partial(_is_absent, stack, known))
             fit_connections(stack, host, haproxy.sections)
+            supply_error_pages(stack, host, haproxy.sections)
     if stack.live_settings and stack.hosts:
         _note_commands(stack, stack.hosts[0], stack.live_settings)
         _note_references(stack, stack.hosts[0], stack.live_settings, known)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import resource
 from collections.abc import Callable
 from dataclasses import replace
@@ -11,6 +12,7 @@ from outlast._internal.deployment.formats.haproxy.editor import set_arguments
 from outlast._internal.deployment.formats.haproxy.sections import Section
 from outlast._internal.deployment.hosts import Stack, StackHost
 from outlast._internal.deployment.model.haproxy import HaproxyConfig
+from outlast._internal.deployment.model.patroni_local import DCS_PORTS
 
 
 def note_haproxy_gaps(stack: Stack, haproxy: HaproxyConfig, is_absent: Callable[[str], bool]) -> None:
@@ -32,6 +34,8 @@ def note_haproxy_gaps(stack: Stack, haproxy: HaproxyConfig, is_absent: Callable[
                     # HAProxy does not start if a host name does not resolve. A missing host name therefore matters
                     # even if it belongs to another cluster. A missing IP address of another cluster does not matter.
                     matters = not is_foreign or not is_address(host)
+                    if host in stack.names and section not in own and server.port not in DCS_PORTS.values():
+                        matters = False  # an application whose name resolves, but which the lab leaves out
                     lab = "nothing answers there in the lab"
                     stack.differ(
                         server.at.file, f"no host is {host}", lab, line=server.at.line, decisive=matters
@@ -71,4 +75,17 @@ def fit_connections(stack: Stack, host: StackHost, sections: list[Section]) -> N
             yours = "maxconn exceeds this machine's limit on open files"
             stack.differ(
                 line.at.file, yours, f"the lab lowers it to {most}", line=line.at.line, decisive=False
+            )
+
+
+def supply_error_pages(stack: Stack, host: StackHost, sections: list[Section]) -> None:
+    """Supply the missing files that ``errorfile`` names. HAProxy's packages and images include such pages."""
+    for line in (line for section in sections for line in section.all("errorfile")):
+        if re.fullmatch(r"/.*/haproxy/errors/\d+\.http", path := line.words[-1]) and path not in host.files:
+            host.supply(path, f"HTTP/1.0 {line.words[1]} Error\r\nConnection: close\r\n\r\n")
+            stack.differ(
+                line.at.file,
+                "HAProxy's error pages are missing",
+                "the lab supplies empty ones",
+                decisive=False,
             )

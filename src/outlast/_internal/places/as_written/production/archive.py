@@ -7,27 +7,31 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
+from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.hosts import Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
-from outlast._internal.deployment.services import services_of
-from outlast._internal.deployment.stack.facts import host_facts, statements
+from outlast._internal.deployment.stack.facts import host_facts
+from outlast._internal.places.as_written.production.settings import script_code, server_settings
 
 _DEFAULT_REPOSITORY: Final = "/var/lib/pgbackrest"
 _PUSH: Final = re.compile(r"""((?:/[\w./-]*/)?pgbackrest)\s([^;&|"'\n]*\barchive-push\b[^;&|"'\n]*)""")
 _OPTION: Final = re.compile(
     r"--(stanza|config(?:-path|-include-path)?|repo\d*-[\w-]+|pg1?-path)[= ]([\w./-]+)"
 )
+_WAL_FILE: Final = re.compile(r"(?<![\w:.@/-])(/[\w./-]+)/%f")
 _SYSTEM_DIRECTORY: Final = re.compile(r"/(usr|dev|proc|sys|run|etc|bin|sbin|lib)(/.*)?|/(var|tmp)?")
 
 
 def _text(stack: Stack, host: StackHost) -> str:
-    return statements(host) + "\n" + (stack.live_settings.text if stack.live_settings else "")
+    """Return a host's commands, and the files of pgBackRest, which the model does not cover."""
+    files = [code_of(host.text(path)) for path in host.matching("*pgbackrest*.conf")]
+    return "\n".join([script_code(host), *files, _archive_command(stack, host)])
 
 
 def shared_directories(stack: Stack) -> list[str]:
     """Return the archive directories that the lab can share: pgBackRest's, or those that WAL is copied to and from."""
     nodes = [host for host in stack.hosts if host_facts(host)["port"]]
-    found = {posixpath.normpath(path) for host in nodes for path in _directories(_text(stack, host))}
+    found = {posixpath.normpath(path) for host in nodes for path in _directories(stack, host)}
     taken = [path for host in stack.hosts for path in (*host.files, f"{host_facts(host)['data']}/")]
     data = tuple(f"{host_facts(host)['data'].rstrip('/')}/" for host in nodes)
     return sorted(
@@ -40,7 +44,8 @@ def shared_directories(stack: Stack) -> list[str]:
     )
 
 
-def _directories(text: str) -> Iterator[str]:
+def _directories(stack: Stack, host: StackHost) -> Iterator[str]:
+    text = _text(stack, host)
     if _PUSH.search(text):
         options = re.findall(r"(?m)(?:^[ \t]*|--)repo(\d*)-(path|host|type)\s*=\s*([\w./-]+)", text)
         repositories = {"1": {}} if not options else dict[str, dict[str, str]]()
@@ -49,15 +54,11 @@ def _directories(text: str) -> Iterator[str]:
         for repository in repositories.values():
             if "host" not in repository and repository.get("type", "posix") in ("posix", "cifs"):
                 yield repository.get("path", _DEFAULT_REPOSITORY)
-    written, read = (
-        {
-            path
-            for command in re.findall(rf"""\b{setting}\b["']?\s*[:=]\s*("[^"\n]*"|.*)""", text)
-            for path in re.findall(r"(?<![\w:.@/-])(/[\w./-]+)/%f", command)
-        }
-        for setting in ("archive_command", "restore_command")
-    )
-    yield from written & read
+    restores = server_settings(stack, "restore_command")
+    restores += [node.restore_command for node in Deployment.of(stack).patroni.nodes]
+    restores += [node.settings["restore_command"] for node in Deployment.of(stack).repmgr_nodes]
+    read = _WAL_FILE.findall(" ".join(command.text for command in restores))
+    yield from set(_WAL_FILE.findall(_archive_command(stack, host))).intersection(read)
 
 
 def note_shared_directories(stack: Stack) -> None:
@@ -69,12 +70,7 @@ def note_shared_directories(stack: Stack) -> None:
 
 def _archive_command(stack: Stack, host: StackHost) -> str:
     """Return the effective ``archive_command`` of a host's server, or ""."""
-    services = {service.program: service for service in services_of(host)}
-    if patroni := services.get("patroni"):
-        return Deployment.of(stack).patroni.parameters_on(patroni)["archive_command"].text
-    if postgres := services.get("postgres"):
-        return postgres.settings().get("archive_command", "")
-    return ""
+    return next((setting.text for setting in server_settings(stack, "archive_command", host)), "")
 
 
 def stanza_command(stack: Stack, host: StackHost) -> list[str]:
@@ -83,11 +79,10 @@ def stanza_command(stack: Stack, host: StackHost) -> list[str]:
     if observed and observed.server and observed.server.archiver.is_failing:
         # The user's archiver is failing, maybe for lack of a stanza. Creating the stanza would hide that.
         return []
-    # If archive_command does not run pgBackRest itself, a script among the host's files may.
-    pushes = _PUSH.findall(_archive_command(stack, host)) or _PUSH.findall(_text(stack, host))
+    pushes = _PUSH.findall(_text(stack, host))
     if not pushes:
         return []
-    # Use the last match: the output of patronictl show-config comes last in the text, and supersedes bootstrap.dcs.
+    # Use the last match: that is archive_command, unless it leaves pgBackRest to a script.
     program, arguments = pushes[-1]
     options = dict(_OPTION.findall(arguments))
     sections = re.findall(

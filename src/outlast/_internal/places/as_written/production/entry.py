@@ -6,6 +6,8 @@ import re
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
+from outlast._internal.deployment.formats.addresses import is_address
+from outlast._internal.deployment.formats.conf_units import as_boolean
 from outlast._internal.deployment.formats.hba import PASSWORD_METHODS, REPLICATION, embedded_rules
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
@@ -13,18 +15,18 @@ from outlast._internal.deployment.model.haproxy import HaproxyBackend
 from outlast._internal.deployment.model.keepalived import keepalived_of
 from outlast._internal.deployment.model.pgbouncer import pgbouncer_in_lab, pgbouncer_of
 from outlast._internal.deployment.model.pgpool import PgpoolInstance
-from outlast._internal.deployment.services import HostService, running
+from outlast._internal.deployment.model.vip_manager import vip_manager_of
+from outlast._internal.deployment.services import HostService, running, services_of
 from outlast._internal.deployment.stack.facts import host_facts, logins, statements
 from outlast._internal.deployment.stack.passwords import pgpool_logins
 from outlast._internal.places.as_written.production.observed import application_roles
+from outlast._internal.places.as_written.production.settings import script_code, server_settings
 from outlast._internal.places.as_written.section import ReadPortFacts
 
 _ANYWHERE: Final = ("", "*", "0.0.0.0", "::", "[::]")
 LOCAL: Final = ("", "localhost", "127.0.0.1", "::1")
-_VIRTUAL: Final = re.compile(
-    r"(?im)(?:^[ \t]*delegate_ip\s*=\s*|^ip:\s*|\bVIP\w*=|\bip (?:-4 )?a\w* add )"
-    r"['\"]?(\d+(?:\.\d+){3})"
-)
+_VIRTUAL: Final = re.compile(r"""(?i)(?:\bVIP\w*=|\bip (?:-4 )?a\w* add )['"]?(\d+(?:\.\d+){3})""")
+"""Matches the address that a script or a command adds to its host."""
 _PLAIN_NAME: Final = re.compile(
     r"(?!pg_|(postgres|replicator|replication|all|repmgr|pgpool|pgbouncer)$)[a-z][a-z0-9_-]{,62}"
 )
@@ -49,11 +51,16 @@ class Listener(NamedTuple):
 def virtual_addresses(stack: Stack) -> dict[str, list[str]]:
     """Return each virtual IP address, with the hosts that may hold it."""
     found: dict[str, list[str]] = {}
-    keepalived = [keepalived_of(service) for service in running(stack, "keepalived")]
     for host in stack.hosts:
-        own = [configuration for configuration in keepalived if configuration.host_name == host.name]
-        addresses = [address for configuration in own for address in configuration.virtual_ipv4_addresses]
-        for address in dict.fromkeys([*addresses, *_VIRTUAL.findall(statements(host))]):
+        addresses: list[str] = []
+        for service in services_of(host):
+            if service.program == "keepalived":
+                addresses += keepalived_of(service).virtual_ipv4_addresses
+            elif service.program == "pgpool":
+                addresses.append(PgpoolInstance.as_run(service).virtual_address.text)
+            elif service.program == "vip-manager":
+                addresses.append(vip_manager_of(service).settings["ip"].text)
+        for address in dict.fromkeys([*filter(is_address, addresses), *_VIRTUAL.findall(script_code(host))]):
             found.setdefault(address, []).append(host.name)
     return found
 
@@ -88,7 +95,9 @@ def entry_of(stack: Stack) -> str:
     ]
     ends = dict.fromkeys([end for end in chosen if end[0] in virtual.values()] or chosen)
     entry = f"host={','.join(names.get(host, host) for host, _ in ends)} port={','.join(str(port) for _, port in ends)}"
-    has_certificate = not listeners and "ssl_cert_file" in statements(places[0][0]) and uses_tls(stack)
+    has_certificate = (
+        not listeners and server_settings(stack, "ssl_cert_file", places[0][0]) and uses_tls(stack)
+    )
     if len(ends) > 1:
         entry += " target_session_attrs=read-write"
     if has_certificate:
@@ -141,10 +150,9 @@ def _standbys_min(backend: HaproxyBackend, deployment: Deployment) -> int:
 
 
 def uses_tls(stack: Stack) -> bool:
-    """Return whether a file of any host turns a setting named ``ssl`` on."""
-    return any(
-        re.search(r"""(?i)\bssl['"]?\s*[:=]\s*['"]?(on|true|yes)""", statements(host)) for host in stack.hosts
-    )
+    """Return whether a server or a Pgpool-II turns ``ssl`` on."""
+    settings = [*server_settings(stack, "ssl"), *(pgpool["ssl"] for pgpool in Deployment.of(stack).pgpools)]
+    return any(as_boolean(setting.text) for setting in settings)
 
 
 def listeners_of(stack: Stack) -> Iterator[Listener]:

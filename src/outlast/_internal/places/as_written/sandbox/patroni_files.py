@@ -12,15 +12,12 @@ from outlast._internal.base.errors import UnavailableError
 from outlast._internal.deployment.formats.units import STOPPED
 from outlast._internal.deployment.hosts import DATA_FILES, LIVE_SETTINGS, Stack, StackHost
 from outlast._internal.deployment.model.patroni import local_config
+from outlast._internal.deployment.model.servers import CONFIG_FILES
 from outlast._internal.deployment.services import HostService, list_units, running, services_of
-from outlast._internal.deployment.stack.facts import host_facts, included_directories, statements
+from outlast._internal.deployment.stack.facts import host_facts, included_directories
+from outlast._internal.places.as_written.production.settings import script_code
 from outlast._internal.places.as_written.software.programs import locate
 
-CONFIG_FILES: Final = "/etc/outlast/config-files"
-"""Where the user's ``config_dir`` files are kept during Patroni's bootstrap.
-
-The bootstrap would change or reject these files if they stayed in place.
-"""
 _CREATED: Final = (
     "postgresql.base.conf",
     "pg_hba.conf",
@@ -56,7 +53,7 @@ def hold_back(stack: Stack) -> None:
         in_data = [directory for directory in included_directories(host) if directory.startswith(DATA_FILES)]
         for directory in in_data:
             host.supply(f"{directory}/.keep", "")
-        if "pg_createcluster" in statements(host):
+        if "pg_createcluster" in script_code(host):
             _set_configuration_aside(host, config_directory(patroni))
         elif rules := host.files.get(f"{config_directory(patroni)}/pg_hba.conf"):
             # Patroni's bootstrap appends bootstrap.pg_hba to this file. Keep a copy, to restore the user's version.

@@ -26,7 +26,7 @@ from outlast._internal.lab.interfaces.programs import printed_by
 from outlast._internal.places.as_written.section import STACK
 from outlast._internal.places.as_written.software import programs
 from outlast._internal.places.as_written.software.newer_settings import (
-    ignored_lag_limit,
+    leave_out_foreign_parameters,
     leave_out_newer_settings,
 )
 from outlast._internal.places.as_written.software.patroni_builds import (
@@ -151,6 +151,7 @@ class LabPrograms:
     def fit(self) -> list[LabDifference]:
         """Adapt the deployment's files to the chosen builds, and return how the lab differs from the user's hosts."""
         found = list(substitute_features(self.stack, self.postgres))
+        found += leave_out_foreign_parameters(self.stack, self.postgres.major)
         for service in running(self.stack, *_LABELS):
             found += self._mismatches(service)
         return list(dict.fromkeys(found))
@@ -204,8 +205,8 @@ class LabPrograms:
             if stated != self.postgres.version and not is_reported:
                 yield self._mismatch("postgres", stated, self.postgres.version)
         stated = host.versions.get(name, "")
-        if name == "pgpool" and not stated and (program := self._program(service)):
-            yield from ignored_lag_limit(service, program, f"{_LABELS[name]} {version}")
+        if version and (not stated or is_older(version, stated)) and (program := self._program(service)):
+            yield from leave_out_newer_settings(service, program, f"{_LABELS[name]} {version}")
         if name == "postgres" or not stated or not version or stated == version:
             return
         mismatch = self._mismatch(name, stated, version)
@@ -214,8 +215,6 @@ class LabPrograms:
             effect = f", which treats {changed} differently" if changed else ""
             hint = "" if name in self.spec.bin else f"; {_fetch_hint(stated)}"
             mismatch = replace(mismatch, lab=f"{mismatch.lab}{effect}{hint}", decisive=bool(changed))
-        elif is_older(version, stated) and (program := self._program(service)):
-            yield from leave_out_newer_settings(service, program, f"{_LABELS[name]} {version}")
         yield mismatch
 
     def _mismatch(self, program: str, stated: str, version: str) -> LabDifference:

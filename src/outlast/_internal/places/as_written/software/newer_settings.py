@@ -1,4 +1,4 @@
-"""Removes the settings that the user's version of a program supports and the lab's older version does not."""
+"""Removes the settings that the user's version of a program supports and the lab's version does not."""
 
 from __future__ import annotations
 
@@ -22,18 +22,32 @@ from outlast._internal.deployment.formats.pgbouncer import (
     parse_pgbouncer,
     without_option,
 )
-from outlast._internal.deployment.services import HostService
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.parameter_types import parameter_types
+from outlast._internal.deployment.services import HostService, running
+from outlast._internal.deployment.stack.facts import version_of
 
 _HARMLESS: Final = {
     "pgbouncer": "max_prepared_statements|track_extra_parameters|auth_dbname|cancel_wait_timeout|scram_iterations"
     r"|query_wait_notify|max_(db|user)_client_connections|\w+_tls13_ciphers|log_\w+",
     "pgpool": r"log_\w+|notice_per_node_statement|process_management_\w+|(min|max)_spare_children"
     r"|unix_socket_(group|permissions)",
+    "postgres": r"log_\w+|stats_temp_directory",
     "repmgrd": r"log_\w+|pg_backupapi_\w+",
     "haproxy": r"tune\..+|ssl-.+|ocsp-update\..+|log-.+|guid(-prefix)?|stats-file|thread-.+|cpu-.+",
 }
 """For each program, a pattern for the newer settings that cannot affect a failover."""
 _LAG_LIMIT: Final = "delay_threshold_by_time"
+_RECENT: Final = {
+    "pgbouncer": "auth_dbname|auth_ident_file|auth_ldap_options|cancel_wait_timeout|peer_id|track_extra_parameters"
+    "|max_prepared_statements|max_(db|user)_client_connections|load_balance_hosts|scram_iterations"
+    "|query_wait_notify|transaction_timeout|(client|server)_tls13_ciphers",
+    "pgpool": _LAG_LIMIT,
+    "repmgrd": "pg_backupapi_(backup_id|host|node_name|remote_ssh_command)",
+    "haproxy": "guid(-prefix)?|stats-file|cpu-(policy|set)|ssl-security-level|log-steps",
+}
+"""For each program, a pattern for the settings that are known to be newer than Debian 12's version."""
 _LISTS: Final = ("databases", "users", "peers")
 """PgBouncer's sections in which a key is a user-defined name, such as a database, and a value lists options."""
 
@@ -51,50 +65,57 @@ class _StatedKey(NamedTuple):
 
 
 def leave_out_newer_settings(service: HostService, program: Path, label: str) -> Iterator[LabDifference]:
-    """Remove the settings that the lab's version does not know from the files of a program in `_HARMLESS`.
+    """Remove the settings that the lab's version does not know from the files of a program in `_RECENT`.
 
     Yield a ``LabDifference`` for each removed setting. A setting counts as known if its name occurs in the binary at
     `program`, so no list of settings is needed. `label` is the name and version of that program, for messages.
+
+    If the user's version is unknown, only the settings in `_RECENT` are removed. Any other may be misspelt.
     """
-    if service.program not in _HARMLESS or service.config not in service.host.files:
+    if service.program not in _RECENT or service.config not in service.host.files:
         return
-    binary, files = program.read_bytes(), service.host.files
     stated = {"haproxy": _haproxy_keys, "pgbouncer": _pgbouncer_keys}.get(service.program, _conf_keys)
-    for key in dict.fromkeys(stated(service)):  # a file may be included twice
-        if key.name.encode() in binary:
-            continue
-        lines = files[key.path].content.decode("latin-1").split("\n")
-        lines[key.line - 1] = without_option(lines[key.line - 1], key.name) if key.is_option else ""
-        files[key.path] = replace(files[key.path], content="\n".join(lines).encode("latin-1"))
-        yield LabDifference(
-            file=service.host.source(key.path).file,
-            line=key.line,
-            yours=key.name,
-            lab=f"the lab's {label} does not know it, and runs without it",
-            decisive=not re.fullmatch(_HARMLESS[service.program], key.name),
-        )
+    keys = list(dict.fromkeys(stated(service)))  # a file may be included twice
+    if service.program not in service.host.versions:
+        keys = [key for key in keys if re.fullmatch(_RECENT[service.program], key.name)]
+    if service.program == "pgpool" and not as_number(service.settings().get(_LAG_LIMIT, ""), "ms"):
+        keys = [key for key in keys if key.name != _LAG_LIMIT]  # older versions ignore it, and it is off
+    binary = program.read_bytes() if keys else b""
+    for key in keys:
+        if key.name.encode() not in binary:
+            yield _leave_out(service, key, label)
 
 
-def ignored_lag_limit(service: HostService, program: Path, label: str) -> Iterator[LabDifference]:
-    """Report that the user sets ``delay_threshold_by_time``, if the lab's Pgpool-II is too old to support it.
+def leave_out_foreign_parameters(stack: Stack, major: int) -> Iterator[LabDifference]:
+    """Remove the parameters that the user's major version of PostgreSQL has and the lab's lacks, and yield each.
 
-    Pgpool-II before 4.4 silently ignores the setting. This check is used when the user's own version is unknown.
-    In that case, other unknown settings are not reported, because they may be obsolete or misspelt rather than new.
+    Patroni does that by itself, so its servers are skipped.
     """
-    if service.config not in service.host.files:
-        return
-    lines = lines_with_includes(service.config, service.host.files, partial(_text, service), "pgpool")
-    stated = [(path, line) for path, line in lines if line.name == _LAG_LIMIT]
-    if not stated or _LAG_LIMIT.encode() in program.read_bytes():
-        return
-    path, line = stated[-1]
-    if as_number(line.value or "", "ms"):
-        yield LabDifference(
-            file=service.host.source(path).file,
-            line=line.number,
-            yours=_LAG_LIMIT,
-            lab=f"the lab's {label} does not know it, and runs without it",
-        )
+    for service in running(stack, "postgres"):
+        server = Deployment.of(stack).plain_servers.get(service.host.name)
+        stated = server and (server.version or version_of(stack))
+        if not stated or stated == major or not service.config:
+            continue
+        for key in list(_conf_keys(service)):
+            forms = parameter_types().get(key.name.lower(), ())
+            if any(form.applies_to(stated) for form in forms) and not any(
+                form.applies_to(major) for form in forms
+            ):
+                yield _leave_out(service, key, f"PostgreSQL {major}")
+
+
+def _leave_out(service: HostService, key: _StatedKey, label: str) -> LabDifference:
+    files = service.host.files
+    lines = files[key.path].content.decode("latin-1").split("\n")
+    lines[key.line - 1] = without_option(lines[key.line - 1], key.name) if key.is_option else ""
+    files[key.path] = replace(files[key.path], content="\n".join(lines).encode("latin-1"))
+    return LabDifference(
+        file=service.host.source(key.path).file,
+        line=key.line,
+        yours=key.name,
+        lab=f"the lab's {label} does not know it, and runs without it",
+        decisive=not re.fullmatch(_HARMLESS[service.program], key.name),
+    )
 
 
 def _text(service: HostService, path: str) -> str:
@@ -103,11 +124,11 @@ def _text(service: HostService, path: str) -> str:
 
 
 def _conf_keys(service: HostService) -> Iterator[_StatedKey]:
-    """Yield the settings in the files of Pgpool-II or repmgr.
+    """Yield the settings in the files of PostgreSQL, Pgpool-II or repmgr.
 
     For Pgpool-II, a server number is removed from the name, so ``backend_port0`` becomes ``backend_port``.
     """
-    kind = "pgpool" if service.program == "pgpool" else "repmgr"
+    kind = {"postgres": "postgresql", "repmgrd": "repmgr"}.get(service.program, service.program)
     for path, line in lines_with_includes(service.config, service.host.files, partial(_text, service), kind):
         if line.value is not None and line.name not in INCLUDES:
             yield _StatedKey(path, line.number, line.key.rstrip(digits) if kind == "pgpool" else line.key)

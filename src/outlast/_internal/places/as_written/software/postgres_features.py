@@ -12,8 +12,9 @@ from typing import Final
 from outlast._internal.base.errors import UnavailableError
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
-from outlast._internal.deployment.services import running
-from outlast._internal.deployment.stack.facts import host_facts, statements
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.stack.facts import host_facts
+from outlast._internal.places.as_written.production.settings import script_code, server_settings
 from outlast._internal.postgres.builds.fetch import fetch, fetched
 from outlast._internal.postgres.builds.fetch_consent import may_fetch
 from outlast._internal.postgres.builds.install import BUILD, PostgresInstall
@@ -56,13 +57,21 @@ def _contains(program: Path, text: str) -> bool:
     return text.encode() in program.read_bytes()
 
 
-def _settings(stack: Stack, host: StackHost) -> str:
-    return "\n".join([statements(host), stack.live_settings.text if stack.live_settings else ""])
+def _settings(stack: Stack) -> str:
+    """Return the effective settings, the pg_hba rules and the scripts in which a server may use a feature."""
+    deployment = Deployment.of(stack)
+    lines = [script_code(service.host) for service in deployment.running("patroni", "postgres")]
+    for name in ("wal_compression", "default_toast_compression"):
+        lines += [f"{name} = {setting.text}" for setting in server_settings(stack, name)]
+    lines += [local.settings["bootstrap.initdb"].text for local in deployment.patroni.members.values()]
+    lines += [rule.text for node in deployment.patroni.nodes for rule in node.hba]
+    lines += [rule.text for server in deployment.plain_servers.values() for rule in server.hba]
+    return "\n".join(lines)
 
 
 def lacking_features(stack: Stack, postgres: PostgresInstall) -> list[BuildFeature]:
     """Return the optional features that the user's files need but that the given PostgreSQL build lacks."""
-    text = "\n".join(_settings(stack, service.host) for service in running(stack, "patroni", "postgres"))
+    text = _settings(stack)
     server = postgres.bin_dir / "postgres"
     return [
         feature
@@ -131,4 +140,4 @@ def socket_links(stack: Stack, host: StackHost, postgres: PostgresInstall) -> di
     usual, own = (f"{directory}/.s.PGSQL.{port}" for directory in (_SOCKET_DIRECTORY, "/tmp"))
     # If the user's files set the socket directory, this build's clients still look in /tmp, so the link goes
     # there. Otherwise the server listens in /tmp, so the link goes in the usual directory, where other clients look.
-    return {own: usual} if "unix_socket_directories" in _settings(stack, host) else {usual: own}
+    return {own: usual} if server_settings(stack, "unix_socket_directories", host) else {usual: own}

@@ -17,6 +17,7 @@ from typing import Final
 
 import outlast
 from outlast._internal.base.errors import UnavailableError
+from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
 from outlast._internal.deployment.model.keepalived import keepalived_of
 from outlast._internal.deployment.services import running, services_of
@@ -24,6 +25,7 @@ from outlast._internal.deployment.stack.facts import statements
 from outlast._internal.lab.hosts.state import cache_folder
 from outlast._internal.places.as_written.guest import client, commands
 from outlast._internal.places.as_written.production.entry import uses_tls
+from outlast._internal.places.as_written.production.settings import script_code, server_settings
 from outlast._internal.places.as_written.software.patroni_builds import PatroniBuild
 from outlast._internal.places.as_written.software.postgres_features import lacking_features
 from outlast._internal.postgres.builds.install import CONTRIB, PostgresInstall, find, installed
@@ -41,9 +43,6 @@ _DAEMONS: Final = (
 )
 _BIN_DIRECTORY: Final = re.compile(
     r"""(/usr/(?:lib/postgresql/|pgsql-)\d+/bin)|bin_?dir['"]?\s*[:=]\s*['"]?(/[\w./-]+)"""
-)
-_PRELOADED: Final = re.compile(
-    r"""(?m)^[ \t]*shared_preload_libraries[ \t:=]+(?:['"]([^'"\n]*)|([\w, -]*))"""
 )
 _TABLES: Final = ("alternatives", "ld.so.cache", "protocols", "services", "os-release", "iproute2", "java-*")
 
@@ -136,11 +135,7 @@ def postgres_for(
             if others
             else "this machine lacks repmgr; run: outlast install repmgr"
         )
-    text = "\n".join(map(statements, stack.hosts))
-    lists = [quoted or bare for quoted, bare in _PRELOADED.findall(text)]
-    libraries = sorted(
-        set(re.findall(r"[\w-]+", " ".join(lists).replace("$libdir/", "").replace(".so", ""))) - {"null"}
-    )
+    libraries = sorted(_preloaded(stack))
     if version is None and libraries:
         version = next(
             (build.major for build in installed(own) if all(map(build.has_library, libraries))), None
@@ -159,15 +154,30 @@ def postgres_for(
         extensions=extensions,
         count_lacking=lambda build: len(lacking_features(stack, build)),
     )
-    given = {Path(path).stem for host in stack.hosts for path in host.matching("*.so")}
-    if lacking := [name for name in libraries if not postgres.has_library(name) and name not in given]:
+    if lacking := [name for name in libraries if not postgres.has_library(name)]:
         step = f"run: outlast install postgresql {postgres.major}"
-        if not set(lacking) <= set(CONTRIB):
-            step = "outlast install cannot fetch that, so install it with this machine's package manager"
+        if others := [name for name in lacking if name not in CONTRIB]:
+            at = _preloaded(stack)[others[0]]
+            step = (
+                f"outlast install cannot fetch {', '.join(others)}. Install that with this machine's package manager "
+                f"and select its build with --set version=N, or remove it from a copy of {at.file}:{at.line}"
+            )
         raise UnavailableError(
             f"PostgreSQL {postgres.version} on this machine lacks {', '.join(lacking)}; {step}"
         )
     return postgres
+
+
+def _preloaded(stack: Stack) -> dict[str, FileSetting]:
+    """Return the libraries that the servers preload and the user's files do not include, each with its setting."""
+    given = {Path(path).stem for host in stack.hosts for path in host.matching("*.so")}
+    libraries = {}
+    for setting in server_settings(stack, "shared_preload_libraries"):
+        for word in setting.text.split(","):
+            name = Path(word.strip("\"' ")).name.removesuffix(".so")
+            if name not in given and re.fullmatch(r"[\w.-]+", name):
+                libraries[name] = setting
+    return libraries
 
 
 def require_programs(stack: Stack, given: Collection[str] = ()) -> None:
@@ -175,7 +185,7 @@ def require_programs(stack: Stack, given: Collection[str] = ()) -> None:
 
     The programs in `given` are not checked.
     """
-    text = "\n".join(map(statements, stack.hosts))
+    text = "\n".join(map(script_code, stack.hosts))
     needed = {
         "ip",
         *(

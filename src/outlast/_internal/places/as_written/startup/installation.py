@@ -3,38 +3,44 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
 import re
 import time
-from collections.abc import Awaitable, Iterable
+from collections.abc import Awaitable, Coroutine, Iterable
 from typing import Any, Final
 
 import psycopg
 from psycopg import sql
+from psycopg.conninfo import make_conninfo
 
-from outlast._internal.base.errors import ClusterError, StalledError
+from outlast._internal.base.errors import ClusterError, ConfigError, RejectedFilesError, StalledError
 from outlast._internal.base.lab_differences import described
 from outlast._internal.base.polling import poll_interval_s
 from outlast._internal.base.timeout_scaling import scaled
-from outlast._internal.deployment.hosts import DATA_FILES, FIRST_BOOT, Stack, StackHost
+from outlast._internal.deployment.hosts import DATA_FILES, FIRST_BOOT, VERSIONS_FILE, Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pgpool import PgpoolInstance
-from outlast._internal.deployment.services import running, services_of
-from outlast._internal.deployment.stack.facts import uses_raft
+from outlast._internal.deployment.model.servers import CONFIG_FILES
+from outlast._internal.deployment.services import HostService, running, services_of
+from outlast._internal.deployment.stack.facts import logins, uses_raft
 from outlast._internal.deployment.stack.passwords import RANDOM_PASSWORD, pgpool_logins
 from outlast._internal.drill.workloads.config import CLIENT_HOST
 from outlast._internal.lab.hosts.base import Program
 from outlast._internal.lab.interfaces.base import Progress
 from outlast._internal.lab.interfaces.credentials import PASSFILE
 from outlast._internal.lab.interfaces.kept_probes import keeping_probes
+from outlast._internal.lab.interfaces.start_copy import START_COPY
 from outlast._internal.lab.interfaces.wait import Unmet, stop_polling, wait_for
 from outlast._internal.places.as_written.guest.init import INSTALLED
-from outlast._internal.places.as_written.guest.journal import FAILED, FOLLOW_S
+from outlast._internal.places.as_written.guest.journal import FOLLOW_S
 from outlast._internal.places.as_written.production.archive import stanza_command
+from outlast._internal.places.as_written.production.entry import uses_tls
 from outlast._internal.places.as_written.running.cluster import StackCluster
 from outlast._internal.places.as_written.sandbox import hosts
-from outlast._internal.places.as_written.sandbox.patroni_files import CONFIG_FILES, config_directory
+from outlast._internal.places.as_written.sandbox.patroni_files import config_directory
 from outlast._internal.places.as_written.software.patroni_builds import INSTALLING, RAFT_VOTER
+from outlast._internal.places.as_written.startup.file_checks import objection
 from outlast._internal.places.as_written.startup.initdb_copy import sharing_initdb
 from outlast._internal.places.as_written.startup.observed_roles import add_observed_roles
 from outlast._internal.places.as_written.startup.start_logs import StartLogs
@@ -48,6 +54,8 @@ _AWAITS_LEADER: Final = "waiting for leader to bootstrap"
 _PROXIES: Final = ("pgpool", "haproxy", "keepalived", "vip-manager")
 """The programs that start last, so that their first health check finds the servers running."""
 _CLONE_ATTEMPTS: Final = 5
+_REHEARSAL_MIN_S: Final = 3.0
+"""How long the services get in a rehearsal, even if the hosts were slow to boot."""
 _NO_WAIT: Final = "PGOPTIONS=-c synchronous_commit=local"
 """An environment variable that keeps the commits of first-boot scripts from waiting for a synchronous standby.
 
@@ -57,10 +65,6 @@ _NEEDS_RESTART: Final = """
 SELECT FROM pg_file_settings JOIN pg_settings USING (name)
 WHERE error IS NOT NULL AND context = 'postmaster' AND source <> 'command line'
 """
-_CANNOT_START: Final = re.compile(
-    r'FATAL: +(configuration file ".*" contains errors|could not load (server certificate|private key|pg_hba|library))'
-)
-"""Matches the PostgreSQL start-up errors on which Outlast gives up. Otherwise Patroni would retry for ever."""
 _BOOTSTRAPPED: Final = re.compile(r"initialized a new cluster|the leader with the lock")
 _ASK_DCS_EVERY_S: Final = 5.0
 _NO_SYNC: Final = "no standby is synchronous"
@@ -96,26 +100,55 @@ class Installation:
 
     async def run(self) -> None:
         """Return once the cluster is healthy and takes writes at its entry point."""
-        steps, failure = asyncio.create_task(self._steps()), asyncio.create_task(self._first_failure())
         try:
-            done, _ = await asyncio.wait((steps, failure), return_when=asyncio.FIRST_COMPLETED)
-            (failure if failure in done else steps).result()
+            await self._watching(self._steps())
         except (TimeoutError, psycopg.Error) as error:
             raise self._explained(ClusterError(f"{error}{self._logs.errors(self._stack.hosts)}")) from error
         except ClusterError as error:
             self._explained(error)
             raise
+
+    async def rehearse(self, deadline_s: float) -> None:
+        """Take the first steps of ``run``, up to a running primary. Raises ConfigError if they are sure to fail.
+
+        The programs always check their files. The other steps are abandoned when the monotonic clock reaches
+        `deadline_s`, because a slow start says nothing about the files.
+        """
+        try:
+            with contextlib.suppress(TimeoutError):
+                await _together(map(self._boot, self._stack.hosts))
+                await self._check_files()
+                async with asyncio.timeout_at(max(deadline_s, time.monotonic() + _REHEARSAL_MIN_S)):
+                    await self._watching(self._rehearsed_steps())
+        except ClusterError as error:
+            hint = "\n".join(self._hints(error))
+            raise ConfigError(f"the cluster cannot start: {error.message}", hint=hint) from error
+
+    async def _rehearsed_steps(self) -> None:
+        await self._create_primary()
+        await self._require_replication(self._nodes[0])
+
+    async def _watching(self, work: Coroutine[object, object, None]) -> None:
+        """Do some work, but raise ClusterError as soon as the logs show that the cluster cannot start."""
+        steps, failure = asyncio.create_task(work), asyncio.create_task(self._first_failure())
+        try:
+            done, _ = await asyncio.wait((steps, failure), return_when=asyncio.FIRST_COMPLETED)
+            (failure if failure in done else steps).result()
         finally:
             await stop_polling(steps, failure)
 
-    def _explained(self, error: ClusterError) -> ClusterError:
-        """Save the hosts' logs, and extend the hint of `error`.
-
-        The hint then lists how the lab differs from the user's files, and says where the logs are.
-        """
+    def _hints(self, error: ClusterError) -> list[str]:
+        """Return the error's own hint, and how the lab differs from the user's files."""
         hints = [error.hint] if error.hint else []
-        if gaps := described(self._stack.differences):
+        if gaps := described(self._cluster.spec.differences):
             hints.append("\n  - ".join(["the cause may be a difference from your files:", *gaps]))
+        return hints
+
+    def _explained(self, error: ClusterError) -> ClusterError:
+        """Save the hosts' logs, and extend the hint of `error` with the lab's differences and the logs' directory."""
+        if isinstance(error, RejectedFilesError):
+            error.file = self._stack.origin
+        hints = self._hints(error)
         try:
             hints.append(f"the hosts' logs are in {self._logs.keep(self._stack.hosts)}")
         except OSError as problem:
@@ -123,20 +156,66 @@ class Installation:
         error.hint = "\n".join(hints)
         return error
 
-    @keeping_probes()
-    async def _steps(self) -> None:
-        cluster, everyone, first = self._cluster, self._stack.hosts, self._nodes[0]
-        is_patronis = cluster.facts["manager"] == "patroni"
-        await _together(map(self._boot, everyone))
-        self._progress("the hosts are sealed; starting their services")
+    def _rejection(self, *messages: str) -> ClusterError:
+        """Return the error for programs that have failed, as they would in every lab with these files."""
+        versions = ", ".join(map(" ".join, self._cluster.facts.get("versions", {}).items()))
+        return RejectedFilesError(
+            "\n".join(messages),
+            hint=f"correct what the program reports. The lab runs {versions}; if yours differ, list them in "
+            f"{VERSIONS_FILE} beside your files",
+        )
+
+    async def _check_files(self) -> None:
+        """Let the programs check their own files. A file that several hosts share is reported once."""
+        services = [service for own in self._services.values() for service in own]
+        outputs = await asyncio.gather(*(objection(self._lab, service) for service in services))
+        rejected: dict[str, str] = {}
+        for service, output in zip(services, outputs, strict=True):
+            if output:
+                file = service.host.source(service.config).file
+                what = f"{service.program} on {service.host.name} rejects {file}"
+                rejected.setdefault(file, f"{what}:{self._logs.quoted(output)}")
+        if rejected:
+            raise self._rejection(*rejected.values())
+
+    async def _create_primary(self) -> None:
+        """Start the services that the servers need, run the first-boot scripts, and start the first node."""
+        everyone, first = self._stack.hosts, self._nodes[0]
         await _together(self._start(host, *_SERVERS, *_PROXIES) for host in everyone)
         for host in everyone:
             if FIRST_BOOT in host.files:
                 await self._command(host, host.source(FIRST_BOOT).file, "env", _NO_WAIT, "bash", FIRST_BOOT)
-            if host is first and not is_patronis:
+            if host is first and self._cluster.facts["manager"] != "patroni":
                 await self._create_stanza(first)
         await self._start_primary(first)
-        if is_patronis:
+
+    async def _require_replication(self, first: StackHost) -> None:
+        """Raise ClusterError if pg_hba on Patroni's new primary keeps a standby from cloning it."""
+        login = logins(self._stack).get("replication")
+        is_final = not self._stack.live_settings and not first.matching("/etc/outlast/*-files/*")
+        if not login or not is_final or first.addresses[1:] or uses_tls(self._stack):
+            return
+        port = self._cluster.facts["hosts"][first.name]["port"]
+        dsn = make_conninfo(host=first.address, port=port, user=login[0], replication="true")
+        for host in self._nodes[1:]:
+            done = await hosts.run_on(self._lab.hosts[host.name], "psql", "-Xwc", "IDENTIFY_SYSTEM", dsn)
+            if _REFUSED.search(done.stderr):
+                raise RejectedFilesError(
+                    f"{host.name} cannot log in to the primary:{self._logs.quoted(done.stderr)}",
+                    hint=f"add a pg_hba rule for replication from {host.name}",
+                )
+
+    @keeping_probes()
+    async def _steps(self) -> None:
+        cluster, everyone, first = self._cluster, self._stack.hosts, self._nodes[0]
+        await _together(map(self._boot, everyone))
+        if (
+            START_COPY.get() is None
+        ):  # otherwise this is one of an assessment's labs, which has had its rehearsal
+            await self._check_files()
+        self._progress("the hosts are sealed; starting their services")
+        await self._create_primary()
+        if cluster.facts["manager"] == "patroni":
             await self._create_stanza(first)
         await self._add_application(first)
         await self._reconfigure(first)
@@ -227,7 +306,7 @@ class Installation:
         if done.code:
             await asyncio.sleep(2 * FOLLOW_S)
             output = self._logs.quoted(done.stdout + done.stderr)
-            raise ClusterError(f"{file} failed on {host.name}:{output}{self._logs.errors([host])}")
+            raise self._rejection(f"{file} failed on {host.name}:{output}{self._logs.errors([host])}")
 
     async def _create_stanza(self, host: StackHost) -> None:
         """Create pgBackRest's stanza. A failure is only reported, because the cluster can run without its archive."""
@@ -348,7 +427,7 @@ class Installation:
         """
         member = self._patroni.members.get(first.name)
         if member and not member.can_bootstrap and _AWAITS_LEADER in self._logs.text(first, "patroni"):
-            raise ClusterError(
+            raise RejectedFilesError(
                 f"Patroni on {first.name} waits for another node to create the cluster, but none can",
                 hint="add bootstrap.dcs to the file of a node that does not have the tag nofailover",
             )
@@ -376,10 +455,12 @@ class Installation:
             if sum(
                 len(_REFUSED.findall(self._logs.text(host, name))) for name in ("patroni", "postgresql")
             ) > 3 and not await self._cluster.process_ids(host.name, "postgres"):
-                raise ClusterError(f"{host.name} cannot log in to the primary:{self._logs.errors([host])}")
+                raise RejectedFilesError(
+                    f"{host.name} cannot log in to the primary:{self._logs.errors([host])}"
+                )
             if not await self._cluster.process_ids(host.name, "postgres"):
                 if self._logs.text(host, "patroni").count("ERROR: failed to bootstrap") > _CLONE_ATTEMPTS:
-                    raise ClusterError(f"Patroni cannot clone {host.name}:{self._logs.errors([host])}")
+                    raise RejectedFilesError(f"Patroni cannot clone {host.name}:{self._logs.errors([host])}")
                 return f"PostgreSQL is not running on {host.name}"
         cluster = self._cluster
         awaits_sync = cluster.spec.sync != "off" and len(self._nodes) > 1
@@ -430,7 +511,7 @@ class Installation:
                 return error
             refused_since_s = min(refused_since_s, time.monotonic())
             if time.monotonic() - refused_since_s > _LOGIN_REFUSED_S:
-                raise ClusterError(
+                raise RejectedFilesError(
                     f"{user} cannot log in through {entry}: {error}",
                     hint="check pg_hba and any pooler's users and databases, or choose a login that they admit "
                     "with --set user=NAME and --set database=NAME",
@@ -479,21 +560,17 @@ class Installation:
             raise ClusterError(error.message + self._logs.errors(suspects)) from error
 
     async def _first_failure(self) -> None:
-        while True:
+        services = [service for own in self._services.values() for service in own]
+        while not any(map(self._logs.has_failed, services)):  # noqa: ASYNC110 - the logs are files
             await asyncio.sleep(poll_interval_s(POLL_S))
-            for host in self._stack.hosts:
-                failed = self._logs.text(host, FAILED).split()
-                for service in (
-                    service for service in self._services[host.name] if service.unit.name in failed
-                ):
-                    # Wait until the service's last log lines have been forwarded.
-                    await asyncio.sleep(2 * FOLLOW_S)
-                    raise ClusterError(self._logs.failure_of(service))
-                if _CANNOT_START.search(self._logs.text(host, "postgresql")):
-                    raise ClusterError(f"PostgreSQL cannot start on {host.name}:{self._postgres_log(host)}")
-
-    def _postgres_log(self, host: StackHost) -> str:
-        return self._logs.quoted(self._logs.text(host, "postgresql"))
+        await asyncio.sleep(2 * FOLLOW_S)  # wait until the last log lines have been forwarded
+        by_file: dict[str, HostService] = {}
+        for service in filter(self._logs.has_failed, services):
+            by_file.setdefault(service.host.origin_of(service.config) or service.unit.name, service)
+        messages = list(map(self._logs.failure_of, by_file.values()))
+        if all(map(self._logs.has_timed_out, by_file.values())):
+            raise ClusterError("\n".join(messages))
+        raise self._rejection(*messages)
 
 
 async def _together(steps: Iterable[Awaitable[object]]) -> None:

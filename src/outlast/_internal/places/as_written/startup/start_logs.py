@@ -15,7 +15,7 @@ from outlast._internal.deployment.services import HostService
 from outlast._internal.drill.run.node_logs import end_of
 from outlast._internal.lab.clusters.early_exit import excerpt
 from outlast._internal.lab.hosts.state import state_folder
-from outlast._internal.places.as_written.guest.journal import unit_log
+from outlast._internal.places.as_written.guest.journal import FAILED, unit_log
 from outlast._internal.places.as_written.running.cluster import StackCluster
 
 KEPT_MAX: Final = 20
@@ -28,6 +28,11 @@ _OF_THE_LAB: Final = re.compile(
     r"(ModuleNotFound|Import)Error|No module named|Can not find suitable|error: cannot run|command not found"
     r"|error while loading shared|No space left|Cannot allocate memory|not supported by this build"
 )
+_CANNOT_START: Final = re.compile(
+    r'FATAL: +(configuration file ".*" contains errors|could not load (server certificate|private key|\S*pg_hba|library))'
+)
+"""Matches the PostgreSQL start-up errors on which Outlast gives up. Otherwise Patroni would retry for ever."""
+_LACKS_V2_API: Final = re.compile(r"/v2: .*404 page not found.*\n.*waiting on etcd")
 
 
 def is_file_at_fault(log: str) -> bool:
@@ -61,6 +66,24 @@ class StartLogs:
             if (lines := _ERROR_LINE.findall(self.text(host, name)))
         )
 
+    def has_failed(self, service: HostService) -> bool:
+        """Return whether a service has failed for good, or in a way that no restart would change."""
+        host, name = service.host, service.unit.name
+        if name in self.text(host, FAILED).split():
+            return True
+        if service.program in ("patroni", "postgres") and _CANNOT_START.search(self.text(host, "postgresql")):
+            return True
+        if service.program == "patroni" and _LACKS_V2_API.search(self.text(host, "patroni")):
+            return True
+        has_exited = bool(service.config) and f"{name}.service is failed (status" in self.text(
+            host, "systemd"
+        )
+        return has_exited and is_file_at_fault(self.text(host, unit_log(service.unit)))
+
+    def has_timed_out(self, service: HostService) -> bool:
+        """Return whether a service did not become ready within its unit's timeout."""
+        return f"{service.unit.name}.service is failed (timeout" in self.text(service.host, "systemd")
+
     def failure_of(self, service: HostService) -> str:
         """Return the message for a unit that has failed."""
         host, name = service.host, service.unit.name
@@ -68,8 +91,10 @@ class StartLogs:
         if service.program == "patroni" and "postgresql" not in log_names:
             log_names.append("postgresql")
         logs = [self.text(host, log_name) for log_name in log_names]
-        if f"{name}.service is failed (timeout" in self.text(host, "systemd"):
+        if self.has_timed_out(service):
             what = f"did not become ready on {host.name} in time (Type={service.unit.get('Type', 'simple')})"
+        elif _LACKS_V2_API.search(logs[0]):
+            what = f"on {host.name} uses etcd's v2 API, which is off; rename its section etcd to etcd3"
         elif service.config and is_file_at_fault(logs[0]) and not _OF_THE_LAB.search(logs[-1]):
             what = f"failed on {host.name} with {host.source(service.config).file}"
         else:

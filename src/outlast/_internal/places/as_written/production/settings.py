@@ -1,0 +1,47 @@
+"""What a lab's servers are set to, and which commands its hosts may run."""
+
+from __future__ import annotations
+
+import re
+
+from outlast._internal.deployment.commands import code_of, command_lines
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.keepalived import keepalived_of
+from outlast._internal.deployment.model.patroni import founding_seed
+from outlast._internal.deployment.model.patroni_dynamic import PatroniDynamicConfig
+from outlast._internal.deployment.services import services_of
+
+
+def server_settings(stack: Stack, name: str, host: StackHost | None = None) -> list[FileSetting]:
+    """Return each value that a PostgreSQL parameter has on the servers, or on the server of `host`.
+
+    With Patroni's live settings there can be two, because the lab's cluster is created from ``bootstrap.dcs``.
+    """
+    deployment = Deployment.of(stack)
+    patroni = deployment.patroni
+    found = [(owner, server.parameters[name]) for owner, server in deployment.plain_servers.items()]
+    found += [(service.host.name, patroni.parameters_on(service)[name]) for service in patroni.services]
+    if stack.live_settings:
+        seed = PatroniDynamicConfig(founding_seed(list(patroni.members.values())))
+        found += [
+            (owner, local.postgresql(seed)[f"parameters.{name}"]) for owner, local in patroni.members.items()
+        ]
+    return [setting for owner, setting in found if setting.text and (host is None or owner == host.name)]
+
+
+def script_code(host: StackHost) -> str:
+    """Return a host's scripts, units and environment files, and the commands in the other files that it reads."""
+    parts = []
+    for path, file in host.files.items():
+        if not file.is_read or b"\0" in file.content[:100]:
+            continue
+        if file.content.startswith(b"#!") or re.search(r"\.(sh|env)$|/(systemd|default|sysconfig)/", path):
+            parts.append(code_of(file.text))
+        else:
+            parts += [line.text for line in command_lines(file.text)]
+    for service in services_of(host):
+        if service.program == "keepalived":
+            parts += [command.text for command in keepalived_of(service).commands]
+    return "\n".join(parts)
