@@ -18,6 +18,7 @@ from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.discovery.loose_cluster import LooseCluster
 from outlast._internal.deployment.formats.host_names import addresses_by_name
 from outlast._internal.deployment.hosts import CLIENT, VERSIONS_FILE, Stack, StackHost
+from outlast._internal.deployment.loose.addressed_project import require_same_servers
 from outlast._internal.deployment.loose.containers import place_containers
 from outlast._internal.deployment.loose.files import LooseFile, gather
 from outlast._internal.deployment.loose.patroni import place_patroni
@@ -55,7 +56,7 @@ def place_cluster(cluster: LooseCluster, origin: str, *, for_review: bool = Fals
         _place_by_address(site, manager)
     _read_version_listing(site)
     for loose in files:
-        if loose.file.origin not in site.placed and loose.code.strip():
+        if loose.file.origin and loose.file.origin not in site.placed and loose.code.strip():
             site.note(
                 loose,
                 "no file says where this one belongs",
@@ -87,6 +88,7 @@ def _place_by_address(site: LooseSite, manager: str) -> None:
     site.stated |= stack.names
     learn_addresses(site)
     _MANAGERS[manager](site)
+    require_same_servers(site)
     place_proxies(site)
     for name in [*(name for names in backends(site) for name in names), *site.stated]:
         if (known := site.find(name)) and re.fullmatch(r"[A-Za-z][\w.-]*", name, re.ASCII):

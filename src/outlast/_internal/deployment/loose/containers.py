@@ -22,9 +22,14 @@ from outlast._internal.deployment.discovery.compose import with_implied_build
 from outlast._internal.deployment.formats.addresses import ADDRESS, DOCKER_DNS
 from outlast._internal.deployment.formats.units import split
 from outlast._internal.deployment.formats.values import words_of
-from outlast._internal.deployment.hosts import HostFile, PlacementLimitError, StackHost
+from outlast._internal.deployment.hosts import CLIENT, HostFile, PlacementLimitError, StackHost
+from outlast._internal.deployment.loose.addressed_project import (
+    is_for_one_machine,
+    prepare_machines,
+    prepare_servers,
+)
 from outlast._internal.deployment.loose.files import TRANSLATE, LooseFile
-from outlast._internal.deployment.loose.site import LooseSite, enable
+from outlast._internal.deployment.loose.site import LooseSite, ServerContainer, enable
 from outlast._internal.deployment.loose.stores import supply_store
 
 _START: Final = "/etc/outlast/container.sh"
@@ -40,6 +45,15 @@ _COMMANDS: Final = {
     "zookeeper": "",
 }
 """The command to run if a container states none. ``{}`` is replaced by the path of the configuration file."""
+_PROXIES: Final = ("haproxy", "pgbouncer", "pgpool")
+_STAND_INS: Final = {
+    # These need not switch users, because the systemd unit already sets the user.
+    **dict.fromkeys(("/usr/local/bin/gosu", "/usr/local/bin/su-exec"), 'shift\nexec "$@"'),
+    **dict.fromkeys(("/usr/bin/tini", "/usr/bin/dumb-init"), '[ "$1" = -- ] && shift\nexec "$@"'),
+    # The host already has its programs, so there is nothing to install.
+    **{f"/usr/local/sbin/{name}": "true" for name in ("apt", "apt-get", "apk", "pip", "pip3")},
+}
+"""The shell code that stands in for each tool that images usually have."""
 _RESTART: Final = {"always": "always", "unless-stopped": "always", "on-failure": "on-failure"}
 _UNDERSTOOD: Final = re.compile(
     r"image|build|command|entrypoint|environment|env_file|volumes|networks|links|hostname|container_name|restart"
@@ -60,38 +74,68 @@ _BITNAMI_ETCD: Final = {
 def place_containers(site: LooseSite, other_nodes: Collection[str]) -> bool:
     """Add a host for each container of the cluster. Raises ConfigError.
 
-    Return False if no container runs a database server. `other_nodes` are the Compose services to skip, because they
-    belong to other clusters.
+    Return False if the files must be placed by their addresses instead. `other_nodes` are the Compose services to
+    skip, because they belong to other clusters.
     """
     if not site.of("compose"):
         return False
     with real_passwords():
-        members = classify(
-            [container for container in _containers(site) if container.name not in other_nodes]
-        )
-        has_patroni = any(_program(member) == "patroni" for member in members)
-        if not has_patroni and any(member.purpose == SERVER for member in members):
-            raise site.of("compose")[0].refusal(
-                "Outlast can place the containers of a Compose project only if its servers run Patroni"
-            )
-        for member in members:
-            if not has_patroni or not _program(member):
-                _note_left_out(site, member)
-        if not has_patroni:
+        containers = list(_containers(site))
+        members = classify([container for container in containers if container.name not in other_nodes])
+        nodes = [member.container for member in members if _program(member) == "patroni"]
+        if not nodes:
+            _prepare_without_patroni(site, members)
             return False
-        file = site.of("compose")[0]
-        site.subnet = _subnet(
-            site, next(member.container for member in members if _program(member) == "patroni")
-        )
+        if any(is_for_one_machine(node, dict(_files(site, node))) for node in nodes):
+            prepare_machines(site, nodes)
+            return False
+        site.subnet = _subnet(site, nodes[0])
         site.networks.append(site.subnet)
-        hosts = [
-            _ContainerHost(site, file, member.container, _program(member))
-            for member in members
-            if _program(member)
-        ]
-        for host in hosts:
-            host.place()
-            host.note_shared_volumes(hosts)
+        _place_hosts(site, members)
+        for container in containers:
+            _resolve_names(site, container)
+    return True
+
+
+def _prepare_without_patroni(site: LooseSite, members: Sequence[Classified]) -> None:
+    servers = [member.container for member in members if member.purpose == SERVER]
+    for member in members:
+        if not servers or not (member.purpose == SERVER or site.of(member.purpose)):
+            _note_left_out(site, member)
+    for server in servers:
+        files = [file for _, file in _files(site, server)]
+        site.servers.append(ServerContainer(server.name, server.hosts, files, "".join(_versions(server)[:1])))
+    if servers:
+        prepare_servers(site, servers)
+
+
+def _resolve_names(site: LooseSite, container: Container) -> None:
+    """Give an address to the names of a container that the lab does not run, because they resolve under Compose."""
+    if container.name not in site.stack.names:
+        address = next(filter(ADDRESS.fullmatch, sorted(container.hosts)), "") or site.free_address()
+        for name in sorted(container.hosts - {address, CLIENT}):
+            site.stack.names.setdefault(name, address)
+
+
+def _is_dispensable(site: LooseSite, member: Classified) -> bool:
+    """Return whether a container is a proxy that only its image configures, and that no other proxy leads to."""
+    if member.purpose not in _PROXIES or any(
+        file.kind == member.purpose for _, file in _files(site, member.container)
+    ):
+        return False
+    return not any(member.container.is_named_in(file.code) for file in site.of(*_PROXIES, "patroni"))
+
+
+def _place_hosts(site: LooseSite, members: Sequence[Classified]) -> None:
+    file, hosts = site.of("compose")[0], []
+    for member in members:
+        if _program(member) and not _is_dispensable(site, member):
+            hosts.append(_ContainerHost(site, file, member.container, _program(member)))
+        else:
+            _note_left_out(site, member)
+    for host in hosts:
+        host.place()
+        host.note_shared_volumes(hosts)
     if keepers := [host.host for host in hosts if host.program == "zookeeper"]:
         supply_store(site, "zookeeper", keepers, {host.name: 2181 for host in keepers}, has_tls=False)
         site.note(file, "ZooKeeper's image configures it", "the lab uses default settings")
@@ -102,7 +146,6 @@ def place_containers(site: LooseSite, other_nodes: Collection[str]) -> bool:
         "the programs run in containers",
         "each is a host with this machine's programs instead of its image, and its name always resolves",
     )
-    return True
 
 
 def _containers(site: LooseSite) -> Iterator[Container]:
@@ -158,6 +201,34 @@ def _echoed_scripts(container: Container) -> dict[str, str]:
         path: re.sub(r"\\n ?", "\n", text)
         for text, path in re.findall(r"\becho '(#![^']*)' *> *(/[\w./-]+)", runs)
     }
+
+
+def _files(site: LooseSite, container: Container) -> Iterator[tuple[str, LooseFile]]:
+    """Yield (path in the container, file) for each of the user's files that is copied into the image or mounted."""
+    copies = container.stage.copies if container.stage else ()
+    mounts = [
+        (volume["path"], target)
+        for target, volume in as_mapping(container.service.get("volumes")).items()
+        if "path" in volume
+    ]
+    for origin, target in (*copies, *mounts):
+        source = os.path.abspath(origin)  # noqa: PTH100 - links are not resolved
+        is_directory = (origin, target) in copies and ("*" in origin or IMAGE_DIRECTORY.search(target))
+        for file in site.files:
+            path = Path(os.path.abspath(file.path))  # noqa: PTH100
+            if str(path) == source or ("*" in source and path.match(source)):
+                yield os.path.normpath(Path(target, path.name) if is_directory else target), file
+            elif path.is_relative_to(source):
+                yield os.path.normpath(target / path.relative_to(source)), file
+
+
+def _versions(container: Container) -> list[str]:
+    """Return the PostgreSQL major versions in the image's tag and in the packages that its Dockerfile installs."""
+    runs = container.stage.runs if container.stage else ()
+    found = VERSION_IN_TAG.findall(container.base_image) + VERSION_IN_PACKAGE.findall(
+        " ".join(command.text for command in runs)
+    )
+    return [version.partition(".")[0] for version in found]
 
 
 def _limit(container: Container, reason: str) -> PlacementLimitError:
@@ -274,9 +345,9 @@ class _ContainerHost:
 
     def place(self) -> None:
         """Give the host the container's files, and a unit that starts and restarts it as Docker would."""
-        files = dict(self._files())
+        files = dict(_files(self.site, self.container))
         for path, file in files.items():
-            self.site.put(self.host, path, file)
+            self.site.put(self.host, path, self._rendered(file))
         self._note_ignored(files)
         if self.program == "zookeeper":
             return
@@ -284,6 +355,19 @@ class _ContainerHost:
         self._supply_start(config, files)
         self._supply_tools()
         self._supply_unit(config)
+
+    def _rendered(self, file: LooseFile) -> LooseFile:
+        """Return a program's file with its variables filled in, if the container passes it through envsubst."""
+        if file.kind != self.program or not self.container.find(r"\benvsubst\b"):
+            return file
+        # A script may give a variable another value first. The host's own envsubst then fills that in.
+        known = {
+            name: value
+            for name, value in self._variables().items()
+            if not self.container.find(rf"\b{re.escape(name)}=")
+        }
+        text = re.sub(r"\$\{(\w+)\}|\$(\w+)", lambda use: known.get(use[1] or use[2], use[0]), file.file.text)
+        return file.rewritten(text)
 
     def _supply_start(self, config: str, files: dict[str, LooseFile]) -> None:
         container, variables = self.container, self._variables()
@@ -294,7 +378,7 @@ class _ContainerHost:
         steps = [
             f"mkdir -p -m 700 {join([workdir, *directories])}",
             f"cd {quote(workdir)}",
-            *(f"export PATH=$PATH:/usr/lib/postgresql/{version}/bin" for version in self._versions()[:1]),
+            *(f"export PATH=$PATH:/usr/lib/postgresql/{version}/bin" for version in _versions(container)[:1]),
             f"exec {join(self._argv(config))}",
         ]
         # Pad the script with blank lines, so that its commands have the same line number as the service in the
@@ -306,16 +390,15 @@ class _ContainerHost:
         self.host.supply(_VARIABLES, "".join(f"{name}={quote(value)}\n" for name, value in variables.items()))
 
     def _supply_tools(self) -> None:
-        """Add stand-ins for what Docker and the image provide: scripts, gosu, tini, and Docker's name server."""
+        """Add stand-ins for what Docker and the image provide: scripts, tools, and Docker's name server."""
         for path, text in _echoed_scripts(self.container).items():
             self.host.files.setdefault(
                 path, HostFile(text.encode(), self.container.base_image.at.file, is_executable=True)
             )
-        # The stand-ins for these tools need not switch users, because the systemd unit already sets the user.
-        for name in ("gosu", "su-exec"):
-            self.host.supply(f"/usr/local/bin/{name}", '#!/bin/sh\nshift\nexec "$@"\n')
-        for name in ("tini", "dumb-init"):
-            self.host.supply(f"/usr/bin/{name}", '#!/bin/sh\n[ "$1" = -- ] && shift\nexec "$@"\n')
+        for path, code in _STAND_INS.items():
+            self.host.supply(path, f"#!/bin/sh\n{code}\n")
+        for activation in self.container.find_all(r"/[\w./-]+/bin/activate\b"):
+            self.host.supply(activation.match[0], "")
         if self.program == "haproxy":
             self.host.supply("/etc/resolv.conf", f"nameserver {DOCKER_DNS}\n")
             self.host.supply("/etc/systemd/system/dns.service", "[Service]\nExecStart=/usr/lib/outlast/dns\n")
@@ -332,25 +415,6 @@ class _ContainerHost:
             unit.encode(), container.at.file
         )
         enable(self.host, self.program)
-
-    def _files(self) -> Iterator[tuple[str, LooseFile]]:
-        """Yield (path in the container, file) for each of the user's files that is copied into the image or mounted."""
-        container = self.container
-        copies = container.stage.copies if container.stage else ()
-        mounts = [
-            (volume["path"], target)
-            for target, volume in as_mapping(container.service.get("volumes")).items()
-            if "path" in volume
-        ]
-        for origin, target in (*copies, *mounts):
-            source = os.path.abspath(origin)  # noqa: PTH100 - links are not resolved
-            is_directory = (origin, target) in copies and ("*" in origin or IMAGE_DIRECTORY.search(target))
-            for file in self.site.files:
-                path = Path(os.path.abspath(file.path))  # noqa: PTH100
-                if str(path) == source or ("*" in source and path.match(source)):
-                    yield os.path.normpath(Path(target, path.name) if is_directory else target), file
-                elif path.is_relative_to(source):
-                    yield os.path.normpath(target / path.relative_to(source)), file
 
     def _config(self, files: dict[str, LooseFile]) -> str:
         """Return the path of the program's configuration file or directory in the container.
@@ -423,14 +487,6 @@ class _ContainerHost:
             elif name != "PATH":
                 variables[name] = value.strip("\n")
         return variables
-
-    def _versions(self) -> list[str]:
-        """Return the PostgreSQL major versions in the image's tag and in the packages that its Dockerfile installs."""
-        runs = self.container.stage.runs if self.container.stage else ()
-        found = VERSION_IN_TAG.findall(self.container.base_image) + VERSION_IN_PACKAGE.findall(
-            " ".join(command.text for command in runs)
-        )
-        return [version.partition(".")[0] for version in found]
 
     def _note_ignored(self, files: dict[str, LooseFile]) -> None:
         container = self.container

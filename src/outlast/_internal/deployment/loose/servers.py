@@ -27,7 +27,8 @@ def place_repmgr(site: LooseSite) -> None:
         for file in files
     ]
     for number, (host, address) in enumerate(
-        site.add_other_nodes(first, *backends(site)), start=_node_id(files[-1]) + 1
+        site.add_other_nodes(first, [server.name for server in site.servers], *backends(site)),
+        start=_node_id(files[-1]) + 1,
     ):
         nodes.append((host, _copy(first, number, host.name, address)))
         if any(
@@ -85,7 +86,7 @@ def place_backends(site: LooseSite) -> None:
 
 
 def _version(site: LooseSite) -> str:
-    """Return the major version of PostgreSQL that a path in the user's files mentions.
+    """Return the major version of PostgreSQL that a path or an image in the user's files mentions.
 
     If there is none, return the newest version in /usr/lib/postgresql, or "15" if none is installed there.
     """
@@ -95,7 +96,8 @@ def _version(site: LooseSite) -> str:
         for path in file.find(r"/[\w./-]+")
     ]
     installed = sorted(path.parts[4] for path in Path("/usr/lib/postgresql").glob("??/bin/postgres"))
-    return next(filter(None, map(version_in, paths)), ["15", *installed][-1])
+    stated = [*map(version_in, paths), *(server.version for server in site.servers)]
+    return next(filter(None, stated), ["15", *installed][-1])
 
 
 class _ServerSetup:

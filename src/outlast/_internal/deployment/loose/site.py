@@ -19,7 +19,7 @@ from outlast._internal.deployment.discovery.kinds import PATRONI_FRAGMENT
 from outlast._internal.deployment.formats.addresses import ADDRESS, WILDCARDS, in_other_domains, machine_of
 from outlast._internal.deployment.formats.hba import REPLICATION, HbaRule, embedded_rules, without_rules
 from outlast._internal.deployment.hosts import CLIENT, HostFile, Stack, StackHost
-from outlast._internal.deployment.loose.files import PRESET, TRANSLATE, LooseFile
+from outlast._internal.deployment.loose.files import PRESET, LooseFile
 
 HOSTS_MAX: Final = 32
 OPEN_RULES: Final = "local all all trust\nhost all all all md5\nhost replication all all md5\n"
@@ -35,6 +35,15 @@ class _HostRule(NamedTuple):
     user: str
     address: IPv4Interface
     admits: bool
+
+
+class ServerContainer(NamedTuple):
+    """A Compose service that runs PostgreSQL without Patroni. `version` is its major version, or ""."""
+
+    name: str
+    hosts: set[str]
+    files: list[LooseFile]
+    version: str
 
 
 def _host_rule(rule: HbaRule) -> _HostRule | None:
@@ -64,6 +73,7 @@ class LooseSite:
 
     Attributes:
         nodes: The hosts that run PostgreSQL.
+        servers: The containers that `nodes` stand for, if a Compose project runs them without Patroni.
         stated: The IP address of each host name, as far as the files give one.
         virtual: The virtual IP addresses.
         networks: The known subnets. A host's default /24 is widened to a larger subnet that contains its address.
@@ -76,6 +86,7 @@ class LooseSite:
     def __init__(self, stack: Stack, files: list[LooseFile]) -> None:
         self.stack, self.files = stack, files
         self.nodes: list[StackHost] = []
+        self.servers: list[ServerContainer] = []
         self.stated: dict[str, str] = {}
         self.virtual: list[str] = []
         self.networks: list[IPv4Network] = []
@@ -122,6 +133,10 @@ class LooseSite:
             None,
         )
 
+    def server_of(self, host: StackHost) -> ServerContainer | None:
+        """Return the container that a node stands for, or None."""
+        return next((server for server in self.servers if host in map(self.find, server.hosts)), None)
+
     def _address(self, name: str) -> str:
         known = self.stated | self.stack.names
         alike = [other for other in known if machine_of(other) == machine_of(name)]
@@ -138,7 +153,8 @@ class LooseSite:
         if not is_address and not _NAME.fullmatch(name):
             raise file.refusal(
                 "a host in this file is neither a name nor an IPv4 address",
-                f"fill in any placeholders; {TRANSLATE}",
+                "pass the files as they are on your hosts, or fill in the placeholders in a copy. One node's file is "
+                "enough, and any private addresses will do",
             )
         if (host := self.find(name)) is None:
             if len(self.stack.hosts) >= HOSTS_MAX:
@@ -322,6 +338,8 @@ class LooseSite:
         `beside` is a related file, such as the configuration for which a unit is being picked. Files whose paths
         share words with the path of `beside` are preferred.
         """
+        if server := self.server_of(host):
+            files = [file for file in files if file in server.files] or files
         words = self._words_for(host) | (self._words(beside) if beside else set())
         scores = {
             file: (

@@ -29,7 +29,8 @@ _OF_THE_LAB: Final = re.compile(
     r"|error while loading shared|No space left|Cannot allocate memory|not supported by this build"
 )
 _CANNOT_START: Final = re.compile(
-    r'FATAL: +(configuration file ".*" contains errors|could not load (server certificate|private key|\S*pg_hba|library))'
+    r'FATAL: +(configuration file ".*" contains errors'
+    r"|could not load (server certificate|private key|\S*pg_hba|library))"
 )
 """Matches the PostgreSQL start-up errors on which Outlast gives up. Otherwise Patroni would retry for ever."""
 _LACKS_V2_API: Final = re.compile(r"/v2: .*404 page not found.*\n.*waiting on etcd")

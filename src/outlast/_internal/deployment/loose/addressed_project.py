@@ -1,0 +1,82 @@
+"""Prepares the files of a Compose project to be placed by their addresses, if its containers cannot become hosts.
+
+That is so if several machines each run the project, or if its own scripts set up the servers of repmgr or Pgpool-II.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from shlex import quote
+from typing import Final
+
+from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.formats.addresses import host_and_port, is_address
+from outlast._internal.deployment.hosts import HostFile
+from outlast._internal.deployment.loose.files import LooseFile
+from outlast._internal.deployment.loose.site import LooseSite
+
+_SYNCHRONOUS: Final = re.compile(r"(?i)synchronous_(standby_names|replicas)")
+
+
+def is_for_one_machine(node: Container, files: Mapping[str, LooseFile]) -> bool:
+    """Return whether the other nodes reach a Patroni container at the address of the machine that runs it."""
+    if node.text("network_mode") == "host":
+        return True
+    if not node.service.get("ports") or any(map(is_address, node.hosts)):
+        return False
+    configs = [
+        replace(file, variables=_variables(node)).patroni for file in files.values() if file.kind == "patroni"
+    ]
+    return any(
+        is_address(host_and_port(own.settings["postgresql.connect_address"].text)[0]) for own in configs
+    )
+
+
+def _variables(node: Container) -> LooseFile:
+    lines = [f"{name}={quote(value)}\n" for name, value in node.env.items() if name.startswith("PATRONI_")]
+    return LooseFile(HostFile("".join(lines).encode()))
+
+
+def prepare_machines(site: LooseSite, nodes: Sequence[Container]) -> None:
+    """Prepare for a project that runs on each of several machines. Raises ConfigError."""
+    compose = site.of("compose")[0]
+    setters = {file.code: file for file in map(_variables, nodes) if file.code}
+    if len(setters) > 1 and len(site.of("patroni")) > 1:
+        raise compose.refusal(
+            "these nodes use their machines' addresses, and differ in both files and variables"
+        )
+    site.files += setters.values()
+    site.note(
+        compose,
+        "the containers use the addresses of their machines",
+        "the lab makes a host of each address, and ignores the containers' commands and restart policies",
+        decisive=True,
+    )
+
+
+def prepare_servers(site: LooseSite, servers: Sequence[Container]) -> None:
+    """Prepare for a project whose servers do not run Patroni. Raises ConfigError."""
+    compose = site.of("compose")[0]
+    for server in servers:
+        texts = [*server.env, *(script.text for script in server.startup)]
+        if site.of("patroni") or "bitnami" in server.base_image or any(map(_SYNCHRONOUS.search, texts)):
+            raise compose.refusal(f"the image or the scripts of {server.name} decide how it replicates")
+        if address := next(filter(is_address, sorted(server.hosts)), ""):
+            site.stated |= dict.fromkeys(sorted(server.hosts - {address}), address)
+    site.note(
+        compose,
+        "the containers' commands and scripts set up the servers",
+        "the lab does not run them, and sets up replication itself",
+        decisive=True,
+    )
+
+
+def require_same_servers(site: LooseSite) -> None:
+    """Raise ConfigError unless the nodes that the manager's files name are the servers of the Compose project."""
+    if site.servers and (len(site.servers) != len(site.nodes) or not all(map(site.server_of, site.nodes))):
+        raise site.of("compose")[0].refusal(
+            f"its servers are {', '.join(server.name for server in site.servers)}, but the other files lead to "
+            f"{', '.join(node.name for node in site.nodes)}"
+        )
