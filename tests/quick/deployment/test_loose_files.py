@@ -160,7 +160,7 @@ def test_the_lowest_repmgr_node_is_the_first_primary(tmp_path: Path) -> None:
 def test_what_cannot_run_is_refused(tmp_path: Path, text: str, reason: str) -> None:
     with pytest.raises(ConfigError, match=reason) as refused:
         placed(tmp_path, {"db1.yml": node(), "db2.yml": text})
-    assert "outlast import" in str(refused.value.hint)
+    assert ("placeholders" if "<ip>" in text else "outlast import") in str(refused.value.hint)
 
 
 def test_gaps_have_their_file_and_line(tmp_path: Path) -> None:
@@ -288,6 +288,7 @@ def test_variables_make_several_nodes_of_one_file(tmp_path: Path) -> None:
 
 def test_a_missing_version_or_library_names_its_remedy(tmp_path: Path) -> None:
     stack = placed(tmp_path, {"p.yml": node("  parameters:\n    shared_preload_libraries: no_such\n")})
+    stack = read_stack([stack.origin])
     with pytest.raises(UnavailableError, match="run: outlast install postgresql 39"):
         postgres_for(stack, 39)
     with pytest.raises(UnavailableError, match=r"lacks no_such; .*package manager"):
@@ -349,7 +350,7 @@ def test_what_a_host_cannot_do_for_a_container_is_decisive(
     [
         ("image: ghcr.io/zalando/spilo-16", "no given file configures patroni"),
         ("build: .\n    env_file: ../outside.env", "outside the given directory"),
-        ("build: .\n    network_mode: host", "an address of its own"),
+        ("build: .\n    network_mode: service:app", "an address of its own"),
     ],
 )
 def test_containers_that_the_files_do_not_describe_are_refused(tmp_path: Path, new: str, reason: str) -> None:

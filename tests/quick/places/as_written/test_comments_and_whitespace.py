@@ -9,7 +9,6 @@ from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
 from outlast._internal.deployment.services import HostService
 from outlast._internal.places.as_written.differences.gaps import note_gaps
 from outlast._internal.places.as_written.software.newer_settings import (
-    ignored_lag_limit,
     leave_out_newer_settings,
 )
 
@@ -81,6 +80,7 @@ def test_a_newer_setting_is_left_out_however_it_is_written(tmp_path, program, te
     binary = tmp_path / program
     binary.write_text("port\0")
     service = HostService(host_with(text), Unit(""), program, [], PATH)
+    service.host.versions[program] = "99"
     found = [(gap.line, gap.yours) for gap in leave_out_newer_settings(service, binary, program)]
     assert (found, service.host.text(PATH)) == ([(2, newer)], left)
 
@@ -99,4 +99,4 @@ def test_a_lag_limit_that_the_labs_pgpool_ignores_is_a_difference(tmp_path, valu
     binary.write_text(known)
     host = host_with(f"port = 1\ndelay_threshold_by_time = {value}\n")
     service = HostService(host, Unit(""), "pgpool", [], PATH)
-    assert [gap.line for gap in ignored_lag_limit(service, binary, "Pgpool-II")] == lines
+    assert [gap.line for gap in leave_out_newer_settings(service, binary, "Pgpool-II")] == lines

@@ -59,9 +59,11 @@ def prepare_machines(site: LooseSite, nodes: Sequence[Container]) -> None:
 def prepare_servers(site: LooseSite, servers: Sequence[Container]) -> None:
     """Prepare for a project whose servers do not run Patroni. Raises ConfigError."""
     compose = site.of("compose")[0]
+    if site.of("patroni"):
+        raise compose.refusal("Patroni's files apply to this project only if its servers run Patroni")
     for server in servers:
         texts = [*server.env, *(script.text for script in server.startup)]
-        if site.of("patroni") or "bitnami" in server.base_image or any(map(_SYNCHRONOUS.search, texts)):
+        if "bitnami" in server.base_image or any(map(_SYNCHRONOUS.search, texts)):
             raise compose.refusal(f"the image or the scripts of {server.name} decide how it replicates")
         if address := next(filter(is_address, sorted(server.hosts)), ""):
             site.stated |= dict.fromkeys(sorted(server.hosts - {address}), address)

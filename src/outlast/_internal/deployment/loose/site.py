@@ -186,6 +186,8 @@ class LooseSite:
 
     def unused_name(self, wanted: str, address: str = "") -> str:
         """Return a valid host name based on `wanted`, with a number added if the name belongs to another address."""
+        if re.fullmatch(r"[\d.]+", wanted):  # a resolver would take a number for an address
+            wanted = f"db{wanted.rpartition('.')[2]}"
         name = re.sub(r"[^A-Za-z0-9_]+", "-", wanted.partition(".")[0]).strip("-_")[:50] or "host"
         known = self.stated | self.stack.names | dict.fromkeys((CLIENT, "hosts"), "reserved")
         names = (name, *(f"{name.rstrip('0123456789')}{number}" for number in range(2, len(known) + 3)))
@@ -341,6 +343,8 @@ class LooseSite:
         if server := self.server_of(host):
             files = [file for file in files if file in server.files] or files
         words = self._words_for(host) | (self._words(beside) if beside else set())
+        if host in self.nodes:
+            words |= {"primary", "master"} if host is self.nodes[0] else {"standby", "replica", "slave"}
         scores = {
             file: (
                 host in self.owners(file),

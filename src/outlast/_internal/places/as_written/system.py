@@ -81,7 +81,7 @@ from outlast._internal.places.as_written.software.patroni_changes import is_usab
 from outlast._internal.places.as_written.software.postgres_features import provide_features, require_features
 from outlast._internal.places.as_written.software.upgrade import patroni_upgrade
 from outlast._internal.places.as_written.startup.installation import Installation
-from outlast._internal.places.as_written.startup.obstacles import require_dcs
+from outlast._internal.places.as_written.startup.obstacles import require_backends, require_dcs
 from outlast._internal.postgres.builds.clients import lab_build
 from outlast._internal.postgres.builds.extensions import require_extensions, with_extensions
 from outlast._internal.postgres.builds.fetch_consent import until_fetch
@@ -218,6 +218,7 @@ class AsWrittenSystem(System[StackCluster]):
             return spec
         stack = stack_of(spec)
         require_dcs(stack)
+        require_backends(stack, facts_of(spec)["entry"])
         programs.require_programs(stack, spec.bin)
         spec = with_extensions(spec, places := check_data(spec))
         if not self.needs_own_build(spec):

@@ -176,6 +176,8 @@ def _exists(host: StackHost, program: str) -> bool:
     parent, _, name = program.rpartition("/")
     if _SUPPLIED.fullmatch(name) or ((not parent or parent.endswith("bin")) and locate(name)):
         return True
+    if not parent and "." in name and host.matching(f"*/{name}"):  # a script in the working directory
+        return True
     roots = [layer.parent for layer in layers()]
     for directory in ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin"):
         written = os.path.normpath(PurePosixPath(directory, program))

@@ -92,8 +92,7 @@ def read_stack(
     if stack.is_by_host:
         read_saved_differences(stack)
     leave_out_side_services(stack)
-    if stack.is_by_host:
-        mark_unread_files(stack)
+    mark_unread_files(stack)
     observed.withhold_programs(stack)
     note_gaps(stack)
     stack.gaps += [difference for difference in stack.differences if difference.decisive]

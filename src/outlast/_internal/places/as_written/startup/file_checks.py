@@ -32,7 +32,7 @@ _PREPARATIONS: Final = frozenset({"sh", "mkdir", "chown", "chmod", "rm", "sleep"
 
 async def objection(lab: Lab, service: HostService) -> str:
     """Return a program's output if it rejects its files, or else "". Raises TimeoutError or HostError."""
-    if service.program not in _CHECKS or not service.config or _may_change_before_start(service):
+    if service.program not in _CHECKS or not service.config or may_change_before_start(service):
         return ""
     command, option, fatal = _CHECKS[service.program]
     argv = ["outlast-with-environment", service.unit.name, *command]
@@ -44,7 +44,7 @@ async def objection(lab: Lab, service: HostService) -> str:
     return output if done.code and re.search(fatal, output) else ""
 
 
-def _may_change_before_start(service: HostService) -> bool:
+def may_change_before_start(service: HostService) -> bool:
     """Return whether one of the user's scripts runs before the program, and may complete its files or variables."""
     host, first_word = service.host, "".join(service.argv[:1])
     script = [line.text for line in command_lines(host.text(first_word))]

@@ -2,33 +2,28 @@
 
 from __future__ import annotations
 
-from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
+import re
+from collections.abc import Sequence
+
+from psycopg.conninfo import conninfo_to_dict
+
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.formats.addresses import machine_of
 from outlast._internal.deployment.formats.host_names import addresses_by_name
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
-from outlast._internal.places.as_written.production.entry import virtual_addresses
+from outlast._internal.deployment.services import HostService, services_of
+from outlast._internal.places.as_written.production.entry import listeners_of, virtual_addresses
+from outlast._internal.places.as_written.startup.file_checks import may_change_before_start
 
 
 def require_dcs(stack: Stack) -> None:
     """Raise ConfigError if none of the DCS addresses of a Patroni node leads to a host of the lab."""
-    deployment = Deployment.of(stack)
-    present = {str(own.ip) for host in stack.hosts for own in host.addresses} | set(virtual_addresses(stack))
-    for service in deployment.patroni.services:
-        host = service.host
-        local = deployment.patroni.members[host.name]
+    patroni = Deployment.of(stack).patroni
+    for service in patroni.services:
+        host, local = service.host, patroni.members[service.host.name]
         names = [endpoint.host for endpoint in local.dcs_endpoints]
-        # A wrapper script may fill in a placeholder, or set a variable that overrides the file.
-        scripts = (file.text for file in host.files.values() if file.origin and file.is_executable)
-        if not names or ANY_PLACEHOLDER.search(" ".join(names)) or any(map(_may_configure, scripts)):
-            continue
-        own_names = addresses_by_name(host.text("/etc/hosts"))
-        addresses = {
-            own_names.get(name) or stack.address_of(name) for name in (*names, *map(str.lower, names))
-        }
-        has_neighbour = any(other.host is host and other is not service for other in deployment.services)
-        if addresses & present or (has_neighbour and "localhost" in map(machine_of, addresses)):
+        if local.dcs_kind == "raft" or not _reaches_nothing(stack, service, names):
             continue
         at = local.dcs_endpoints[0].at
         raise ConfigError(
@@ -41,5 +36,33 @@ def require_dcs(stack: Stack) -> None:
         )
 
 
-def _may_configure(script: str) -> bool:
-    return "PATRONI_" in script or "sed " in script
+def require_backends(stack: Stack, entry: str) -> None:
+    """Raise ConfigError if the proxies at the clients' port lead only to hosts that the lab lacks."""
+    ports = str(conninfo_to_dict(entry).get("port", "5432")).split(",")
+    proxies = [listener for listener in listeners_of(stack) if str(listener.port) in ports]
+    # A callback, or a service such as confd in a directory of hosts, may point the proxy at the new cluster.
+    deployment = Deployment.of(stack)
+    may_be_rewritten = (
+        any(node.postgresql["callbacks"] for node in deployment.patroni.nodes) or stack.is_by_host
+    )
+    if not proxies or may_be_rewritten or proxies[0].port in (node.port for node in deployment.nodes):
+        return
+    if all(_reaches_nothing(stack, proxy.service, [name for name, _ in proxy.targets]) for proxy in proxies):
+        service, names = proxies[0].service, dict.fromkeys(name for name, _ in proxies[0].targets)
+        raise ConfigError(
+            f"{service.program} sends the clients to {', '.join(names)}, but the files put no host there",
+            file=service.host.source(service.config).file,
+            hint="correct that, or give your nodes' names and addresses in a file named hosts, as in /etc/hosts",
+        )
+
+
+def _reaches_nothing(stack: Stack, service: HostService, names: Sequence[str]) -> bool:
+    """Return whether it is certain that none of the hosts in a service's file is in the lab."""
+    is_literal = all(re.fullmatch(r"[\w.-]+", name) for name in names)
+    if not names or not is_literal or may_change_before_start(service):
+        return False
+    own_names = addresses_by_name(service.host.text("/etc/hosts"))
+    addresses = {own_names.get(name) or stack.address_of(name) for name in (*names, *map(str.lower, names))}
+    present = {str(own.ip) for host in stack.hosts for own in host.addresses} | set(virtual_addresses(stack))
+    is_local = "localhost" in map(machine_of, addresses) and len(services_of(service.host)) > 1
+    return not is_local and not addresses & present
