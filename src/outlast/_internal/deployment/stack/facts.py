@@ -8,12 +8,13 @@ from typing import Final, Literal
 
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.formats.conf import include_target, parse_conf
+from outlast._internal.deployment.formats.conf_units import as_number
 from outlast._internal.deployment.formats.standby_names import standby_names
 from outlast._internal.deployment.hosts import Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.keepalived import keepalived_of
 from outlast._internal.deployment.model.patroni import local_config, postgres_version
-from outlast._internal.deployment.model.patroni_local import ROLES
+from outlast._internal.deployment.model.patroni_local import ROLES, PatroniLocalConfig
 from outlast._internal.deployment.model.pgbouncer import pgbouncer_of
 from outlast._internal.deployment.releases import version_key
 from outlast._internal.deployment.services import STORES, running, services_of
@@ -31,12 +32,6 @@ _VERSION: Final = re.compile(r"(?:/postgresql/|/pgsql[-/]|postgresql[@-])(1\d)\b
 def is_on(value: object) -> bool:
     """Return whether a setting's value means true, such as "on" or "yes"."""
     return str(value).lower() in ("true", "on", "yes", "1")
-
-
-def number(value: object, default: float) -> float:
-    """Return the number at the start of a setting."""
-    found = re.match(r"\d+(\.\d+)?", str(value).strip('"'))
-    return float(found[0]) if found else default
 
 
 def statements(host: StackHost, *, unread_too: bool = False) -> str:
@@ -74,7 +69,7 @@ def host_facts(host: StackHost) -> HostFacts:
         facts["data"] = local.settings["postgresql.data_dir"].text
     elif postgres := services.get("postgres"):
         settings = postgres.settings()
-        facts["port"] = int(number(settings.get("port"), 5432))
+        facts["port"] = int(as_number(settings.get("port")) or 5432)
         facts["data"] = settings.get("data_directory") or postgres.config.rpartition("/")[0]
         facts["config"] = services["repmgrd"].config if "repmgrd" in services else ""
     return facts
@@ -105,6 +100,12 @@ def logins(stack: Stack) -> dict[str, tuple[str, str]]:
     return found
 
 
+def has_checksums(member: PatroniLocalConfig) -> bool:
+    """Return whether a node's ``bootstrap.initdb`` asks for data checksums."""
+    initdb = member.settings["bootstrap.initdb"].text
+    return "data-checksums" in initdb and "no-data-checksums" not in initdb
+
+
 def version_of(stack: Stack) -> int | None:
     """Return the major version of PostgreSQL in the paths that the files name, or else in ``versions.txt``."""
     patroni = Deployment.of(stack).patroni
@@ -114,12 +115,28 @@ def version_of(stack: Stack) -> int | None:
             return version
     if servers := running(stack, "patroni", "postgres"):
         host = servers[0].host
-        text = code_of(statements(host))  # a unit or a script may have the version in a path
+        text = _named_paths(Deployment.of(stack), host)
         if found := re.search(rf"{_VERSION.pattern}/bin", text) or _VERSION.search(text):
             return int(found[1])
         if stated := host.versions.get("postgres"):
             return version_key(stated)[0]
     return None
+
+
+def _named_paths(deployment: Deployment, host: StackHost) -> str:
+    """Return the values of a host's PostgreSQL and manager settings, and the code of its units and scripts."""
+    texts: list[str] = []
+    for service in services_of(host):
+        if service.program in ("postgres", "repmgrd", "pgpool"):
+            texts += service.settings().values()
+        elif service.program == "patroni":
+            texts += (setting.text for setting in deployment.patroni.parameters_on(service).entries.values())
+        texts += service.unit.environment(host.text).values()
+        texts += (code_of(host.text(path)) for path in service.unit.paths)
+    texts += (
+        code_of(file.text) for file in host.files.values() if file.is_read and file.content.startswith(b"#!")
+    )
+    return "\n".join(texts)
 
 
 def sync_of(stack: Stack, patroni: str | None = None) -> Literal["off", "on", "strict", "quorum"]:
@@ -136,15 +153,18 @@ def sync_of(stack: Stack, patroni: str | None = None) -> Literal["off", "on", "s
         return "quorum"
     if dynamic.is_synchronous:
         return "strict" if dynamic.is_strict else "on"
-    key = "synchronous_standby_names"
-    stated = [
-        *(service.settings().get(key) for service in running(stack, "postgres")),
-        *(cluster.parameters_on(service)[key].text for service in cluster.services),
-    ]
-    names = str(next(filter(None, stated), ""))
-    if not names:
+    names = standby_names(stated_standby_names(Deployment.of(stack)))
+    if not names.count:
         return "off"
-    return "quorum" if standby_names(names).quorum else "strict"
+    return "quorum" if names.quorum else "strict"
+
+
+def stated_standby_names(deployment: Deployment) -> str:
+    """Return ``synchronous_standby_names`` from the first server whose files set it, or ""."""
+    servers = [server.parameters for server in deployment.plain_servers.values()]
+    servers += map(deployment.patroni.parameters_on, deployment.patroni.services)
+    stated = (parameters["synchronous_standby_names"].text for parameters in servers)
+    return next(filter(None, stated), "")
 
 
 def delays(stack: Stack) -> Iterator[tuple[str, float]]:

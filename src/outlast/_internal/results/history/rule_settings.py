@@ -10,3 +10,6 @@ RULE_SETTINGS: Final = "rule_settings"
 Its value holds settings that are not in the cluster file. The rules that search the logs for a failure's cause need
 these settings.
 """
+
+ON_HOST: Final = "@"
+"""Separates the name of a setting that differs between hosts from a host's name, as in ``postgresql.fsync@db1``."""

@@ -26,6 +26,7 @@ from outlast._internal.results.checkers.causes.settings import (
     moves_of,
     remedy_text,
     risk_text,
+    settings_to_advise,
     timer_s,
 )
 from outlast._internal.results.checkers.causes.standbys import (
@@ -154,13 +155,14 @@ class Diagnostician:
         return searches
 
     def _proved(self, rule: CauseRule, search: LogSearch, finding: Finding, history: History) -> Cause | None:
-        remedy = remedy_text(rule.remedy, self.settings, is_complete=self.knows_settings)
+        settings = settings_to_advise(rule.remedy, self.settings, search.symptom.node)
+        remedy = remedy_text(rule.remedy, settings, is_complete=self.knows_settings)
         if (cause := search.proved(rule, remedy, history)) is None:
             return None
         wait_s = max(timer_s(rule.timer, self.settings), search.waited_s(rule))
         is_by_timer = wait_s > 0 and wait_s >= _allowed_wait_s(finding, search.symptom, history)
-        risk = risk_text(rule.remedy, self.settings, is_complete=self.knows_settings)
-        moves = moves_of(rule.remedy, self.settings, is_complete=self.knows_settings)
+        risk = risk_text(rule.remedy, settings, is_complete=self.knows_settings)
+        moves = moves_of(rule.remedy, settings, is_complete=self.knows_settings)
         return replace(cause, permanent=cause.permanent or is_by_timer, risk=risk, moves=moves)
 
     def _applies(self, rule: CauseRule, symptom: Symptom) -> bool:

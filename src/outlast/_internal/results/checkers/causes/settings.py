@@ -12,6 +12,7 @@ from typing import Final
 
 from outlast._internal.base.wording import joined
 from outlast._internal.results.checkers.causes.rule_parts import RemedyPart
+from outlast._internal.results.history.rule_settings import ON_HOST
 
 _UNIT_S: Final = {"": 1, "us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "min": 60, "h": 3600, "d": 86400}
 _AMOUNT: Final = re.compile(rf"(-?\d+(?:\.\d+)?) ?({'|'.join(_UNIT_S)})")
@@ -28,6 +29,26 @@ def value_of(key: str, settings: Mapping[str, str]) -> str | None:
 def has_settings(wanted: Mapping[str, re.Pattern[str]], settings: Mapping[str, str]) -> bool:
     """Return whether every setting matches its pattern. An unset setting is the empty string."""
     return all(pattern.fullmatch(value_of(key, settings) or "") for key, pattern in wanted.items())
+
+
+def settings_to_advise(
+    remedy: str | Sequence[RemedyPart] | None, settings: Mapping[str, str], node: str
+) -> Mapping[str, str]:
+    """Give one value to each setting that differs between hosts.
+
+    That is the value on ``node``, which has the symptom. For a setting that ``node`` does not have, such as a proxy's,
+    it is the value on the host to which most of the advice applies.
+    """
+    by_host: dict[str, dict[str, str]] = {}
+    on_any_host = dict(settings)
+    for key, value in settings.items():
+        name, _, host = key.partition(ON_HOST)
+        if host:
+            by_host.setdefault(host, {})[name] = on_any_host[name] = value
+    if not by_host or remedy is None or isinstance(remedy, str):
+        return settings
+    choices = (on_any_host | own | by_host.get(node, {}) for own in by_host.values())
+    return max(choices, key=lambda choice: len(_applicable(remedy, choice, is_complete=True)[0]))
 
 
 def remedy_text(
