@@ -89,9 +89,10 @@ def test_directories_of_patroni_and_haproxy_get_the_same_list_and_a_patch():
     cluster("by host")
     plain = read()
     listed, offered = failures(plain), remedies(plain, FindingKind.SLOW_RECOVERY)
+    simulated = system(plain.system).simulated_spec(plain)
     use_directories()
     spec = read()
-    assert system(spec.system).simulated_spec(spec) is spec
+    assert system(spec.system).simulated_spec(spec) == simulated
     assert failures(spec) == listed
     assert remedies(spec, FindingKind.SLOW_RECOVERY) == offered
     settings = {"sync": "on", "haproxy.inter": "700ms", "nodes.2.tags.nofailover": True}

@@ -12,6 +12,7 @@ from outlast._internal.deployment.formats.settings import FileSettings
 from outlast._internal.deployment.formats.standby_names import standby_names
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.servers import ServerFiles, parameter_values
+from outlast._internal.deployment.stack.facts import stated_standby_names
 from outlast._internal.postgres.deployed.editor import DeployedEditor
 from outlast._internal.postgres.deployed.proxies import (
     DeployedHaproxyEditor,
@@ -51,6 +52,15 @@ class DeployedCluster:
         """
         return [ClusterSpec(**self._shared_keys, **self._keys_on(host)) for host in self.hosts]
 
+    @cached_property
+    def effective_spec(self) -> ClusterSpec:
+        """The settings of the first primary, with the synchronous mode that its clients get.
+
+        In ``specs``, ``sync`` is the setting that a fix changes. The two differ if ``synchronous_standby_names`` is set
+        behind the manager's back, or only on another node.
+        """
+        return ClusterSpec(**self.effective_keys())
+
     def editors(self) -> list[DeployedEditor]:
         """Return the editors of the user's files, in the order in which to try them."""
         return [
@@ -60,6 +70,17 @@ class DeployedCluster:
         ]
 
     # Methods that a manager overrides
+
+    def effective_keys(self) -> dict[str, Any]:
+        """Return the keys of ``effective_spec``."""
+        keys = self._shared_keys | self._keys_on(self.hosts[0])
+        if keys["sync"] == "off":
+            keys |= self._sync_keys_for(stated_standby_names(self.deployment))
+        return keys
+
+    def simulated_spec(self) -> ClusterSpec:
+        """Return ``effective_spec``, with the further settings that the manager's simulator needs."""
+        return self.effective_spec
 
     def is_node(self, host: str) -> bool:
         """Return whether a host's PostgreSQL is a primary or a standby of the cluster."""
@@ -83,11 +104,7 @@ class DeployedCluster:
 
     def sync_keys(self, host: str) -> dict[str, Any]:
         """Return the cluster file's synchronous replication keys that apply while ``host`` is the primary."""
-        names = standby_names(self.parameters_on(host)[STANDBY_NAMES].text)
-        if not names.count:
-            return {"sync": "off"}
-        most = max(len(self.hosts) - 1, 1)
-        return {"sync": "quorum" if names.quorum else "strict", "sync_standbys": min(names.count, most)}
+        return self._sync_keys_for(self.parameters_on(host)[STANDBY_NAMES].text)
 
     def database_editors(self) -> list[DeployedEditor]:
         """Return the editors of the manager's and the servers' files."""
@@ -113,6 +130,13 @@ class DeployedCluster:
             "haproxy": haproxy,
             "pgbouncer": pgbouncer,
         }
+
+    def _sync_keys_for(self, listed: str) -> dict[str, Any]:
+        names = standby_names(listed)
+        if not names.count:
+            return {"sync": "off"}
+        most = max(len(self.hosts) - 1, 1)
+        return {"sync": "quorum" if names.quorum else "strict", "sync_standbys": min(names.count, most)}
 
     def _keys_on(self, host: str) -> dict[str, Any]:
         parameters = parameter_values(self.parameters_on(host))

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from pydantic import JsonValue
 
-from outlast._internal.base.config.cluster import DCS_MAX
+from outlast._internal.base.config.cluster import DCS_MAX, ClusterSpec
 from outlast._internal.base.config.document import dotted
 from outlast._internal.base.config.formats.base import Path
 from outlast._internal.base.config.importers.base import Source
@@ -19,9 +19,11 @@ from outlast._internal.deployment.model.patroni import PatroniDeployment
 from outlast._internal.deployment.model.patroni_dynamic import PatroniDynamicConfig
 from outlast._internal.deployment.model.patroni_local import REJOIN_SWITCHES
 from outlast._internal.deployment.services import HostService
+from outlast._internal.deployment.stack.facts import has_checksums, stated_standby_names
 from outlast._internal.postgres.deployed.cluster import DeployedCluster
 from outlast._internal.postgres.deployed.editor import DeployedEditor
 from outlast._internal.postgres.editing.editor import PARAMETERS, SettingsChange
+from outlast._internal.postgres.editing.postgresql_conf import STANDBY_NAMES
 from outlast._internal.systems.patroni.editing.files import (
     PatroniEditor,
     ShowConfigEditor,
@@ -31,6 +33,7 @@ from outlast._internal.systems.patroni.editing.files import (
     placed,
 )
 from outlast._internal.systems.patroni.settings import timing
+from outlast._internal.systems.patroni.simulated_files import SimulatedFiles
 
 _DEFAULT_WAL_KEEP_SIZE: Final = "128MB"
 _SYNC_STANDBYS_MAX: Final = 64
@@ -79,11 +82,10 @@ class DeployedPatroni(DeployedCluster):
         """Return Patroni's timeouts and switches, the DCS, and whether the node has a watchdog and checksums."""
         member, dynamic = self._patroni.members[host], self._dynamics[host]
         section = member.postgresql(dynamic)
-        initdb = member.settings["bootstrap.initdb"].text
         return {
             "dcs": self._dcs_members,
             "watchdog": self._patroni.uses_watchdog(self._services[host]),
-            "checksums": "data-checksums" in initdb and "no-data-checksums" not in initdb,
+            "checksums": has_checksums(member),
             "patroni": {
                 **dynamic.timing,
                 "check_timeline": dynamic.checks_timeline,
@@ -123,6 +125,18 @@ class DeployedPatroni(DeployedCluster):
         if dynamic.is_quorum:
             return {"sync": "quorum", "sync_strict": dynamic.is_strict, "sync_standbys": count}
         return {"sync": "strict" if dynamic.is_strict else "on", "sync_standbys": count}
+
+    def effective_keys(self) -> dict[str, Any]:
+        """Return the keys. If the files themselves list the synchronous standbys, Patroni's own mode stays off."""
+        keys = super().effective_keys()
+        if keys["sync"] != "off" and not self._dynamics[self.hosts[0]].is_synchronous:
+            keys["patroni"]["synchronous_mode"] = False
+            keys["postgresql"]["parameters"][STANDBY_NAMES] = stated_standby_names(self.deployment)
+        return keys
+
+    def simulated_spec(self) -> ClusterSpec:
+        """Return the effective settings for the simulator, with its approximations in ``differences``."""
+        return SimulatedFiles(self, self._dynamics[self.hosts[0]]).spec()
 
     def database_editors(self) -> list[DeployedEditor]:
         """Return the editors to try, in order of preference.

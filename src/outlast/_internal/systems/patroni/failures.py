@@ -15,7 +15,7 @@ from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.postgres.failures.circumstances import Circumstances, stated_circumstances
 from outlast._internal.postgres.failures.selection import STALE_QUORUM
 from outlast._internal.postgres.failures.standard import BRIEF_S, START_S, FailureCatalog, Step, step
-from outlast._internal.postgres.replication_mode import ReplicationMode
+from outlast._internal.postgres.replication_mode import ReplicationMode, stated_mode
 from outlast._internal.postgres.servers.settings import server_parameters
 from outlast._internal.results.history.assessment import UntestedItem
 from outlast._internal.systems.patroni import settings
@@ -49,6 +49,10 @@ def replication_mode(spec: ClusterSpec) -> ReplicationMode:
     """
     dynamic = dynamic_settings(spec)
     mode = str(dynamic["synchronous_mode"]).lower()
+    if parse_bool(mode) is False and server_parameters(spec).get("synchronous_standby_names"):
+        return stated_mode(
+            spec
+        )  # PostgreSQL waits for the listed standbys, and Patroni never shortens the list.
     standbys = [node for node in sites(spec)[0].nodes if node.role != "primary"]
     return ReplicationMode(
         is_synchronous=mode == "quorum" or bool(parse_bool(mode)),

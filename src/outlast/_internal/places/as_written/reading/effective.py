@@ -21,7 +21,7 @@ from outlast._internal.postgres.deployed.cluster import DeployedCluster
 from outlast._internal.postgres.remedies import with_settings
 from outlast._internal.postgres.system import PostgresSystem
 
-_known: dict[str, list[ClusterSpec]] = {}
+_known: dict[str, DeployedCluster] = {}
 
 
 def manager_system(spec: ClusterSpec) -> PostgresSystem[Cluster]:
@@ -42,7 +42,7 @@ def deployed_cluster(spec: ClusterSpec, stack: Stack) -> DeployedCluster:
 
 def effective_spec(spec: ClusterSpec) -> ClusterSpec:
     """Return the settings that are in effect when a drill begins, which are those of the first primary."""
-    return _specs_by_node(spec)[0]
+    return _known_cluster(spec).effective_spec
 
 
 def remedies_on_any_node(spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
@@ -50,7 +50,7 @@ def remedies_on_any_node(spec: ClusterSpec, symptom: ObservedSymptom) -> Sequenc
 
     The changes for the first primary's settings come first, and then those that only another node needs.
     """
-    first, *others = _specs_by_node(spec)
+    first, *others = _known_cluster(spec).specs()
     remedies = list(manager_system(spec).remedies(first, symptom))
     for other in (other for index, other in enumerate(others) if other not in (first, *others[:index])):
         for remedy in _valid_for(first, manager_system(spec).remedies(other, symptom)):
@@ -68,7 +68,7 @@ def _valid_for(spec: ClusterSpec, remedies: Sequence[Remedy]) -> Iterator[Remedy
         yield remedy
 
 
-def _specs_by_node(spec: ClusterSpec) -> list[ClusterSpec]:
+def _known_cluster(spec: ClusterSpec) -> DeployedCluster:
     if (key := json.dumps(facts_of(spec))) not in _known:
-        _known[key] = deployed_cluster(spec, stack_of(spec)).specs()
+        _known[key] = deployed_cluster(spec, stack_of(spec))
     return _known[key]

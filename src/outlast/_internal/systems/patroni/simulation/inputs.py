@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
 from outlast._internal.base.errors import UnavailableError
+from outlast._internal.deployment.formats.conf_units import as_boolean, as_seconds
 from outlast._internal.lab.interfaces.builds import own_program
 from outlast._internal.lab.interfaces.credentials import Credentials
 from outlast._internal.postgres.servers.settings import server_parameters
@@ -21,8 +22,7 @@ from outlast._internal.systems.patroni.simulation.adapter.sql import SYSTEM_ID
 from outlast._internal.systems.patroni.simulation.model.environment import ClusterModel, ServerSettings
 from outlast._internal.systems.patroni.sites import sites
 
-_UNITS_S: Final = {"": 0.001, "us": 1e-6, "ms": 0.001, "s": 1, "min": 60, "h": 3600, "d": 86400}
-_OFF: Final = ("off", "false", "no", "0")
+_YEAR_S: Final = 365 * 86400
 
 
 def patroni_source(spec: ClusterSpec) -> tuple[Path, str]:
@@ -66,7 +66,7 @@ def node_config(spec: ClusterSpec, node: NodeSpec) -> PatroniConfig:
 
 def can_rewind(spec: ClusterSpec) -> bool:
     """Return whether pg_rewind can run, which requires data checksums or wal_log_hints."""
-    return spec.checksums or server_parameters(spec)["wal_log_hints"].lower() not in _OFF
+    return spec.checksums or bool(as_boolean(server_parameters(spec)["wal_log_hints"]))
 
 
 def first_model(spec: ClusterSpec) -> ClusterModel:
@@ -91,7 +91,9 @@ def first_model(spec: ClusterSpec) -> ClusterModel:
         },
         prefix=site.key(""),
         election_s=timing_of(spec, len(spec.dcs)).election_ms / 1000,
-        synchronous_commit={name: "off" if commit in _OFF else commit for name, commit in commits.items()},
+        synchronous_commit={
+            name: "off" if as_boolean(commit) is False else commit for name, commit in commits.items()
+        },
         wal_retry_s=_seconds(parameters[primary]["wal_retrieve_retry_interval"]),
         wal_sender_timeout_s=_seconds(parameters[primary].get("wal_sender_timeout", "60s")),
         wal_receiver_timeout_s=_seconds(parameters[primary].get("wal_receiver_timeout", "60s")),
@@ -100,7 +102,7 @@ def first_model(spec: ClusterSpec) -> ClusterModel:
 
 def _seconds(setting: str) -> float:
     """Convert a PostgreSQL duration, by default in milliseconds, to seconds. 0 (disabled) becomes a year."""
-    written = re.fullmatch(r"\s*([\d.]+)\s*(us|ms|s|min|h|d|)\s*", setting)
-    if written is None:
+    seconds = as_seconds(setting, "ms")
+    if seconds is None:
         raise UnavailableError(f"the simulation cannot parse the duration {setting!r}")
-    return float(written[1]) * _UNITS_S[written[2]] or _UNITS_S["d"] * 365
+    return seconds or _YEAR_S

@@ -15,7 +15,7 @@ from outlast._internal.drill.run.plan import PlannedInjection, make_plan
 from outlast._internal.drill.workloads.config import CLIENT_HOST, WorkerConfig
 from outlast._internal.postgres.servers.settings import server_parameters
 from outlast._internal.systems.etcd.section import ETCD
-from outlast._internal.systems.patroni.section import PATRONI
+from outlast._internal.systems.patroni.section import APPROXIMATED, PATRONI
 from outlast._internal.systems.patroni.settings import as_run_on
 from outlast._internal.systems.patroni.simulation.faults import DCS_PROCESSES, NODE_PROCESSES
 from outlast._internal.systems.patroni.simulation.model.clients import WorkerSpec
@@ -96,6 +96,7 @@ def warnings(spec: ClusterSpec) -> tuple[str, ...]:
 
 
 def _unmodelled(spec: ClusterSpec) -> Iterator[tuple[str, str]]:
+    yield from ((listed.yours, listed.lab) for listed in spec.differences if listed.file == APPROXIMATED)
     own: Mapping[str, Any] = PATRONI.of(spec)
     for path, why in _PATRONI_LIMITS.items():
         section, _, key = path.rpartition(".")
