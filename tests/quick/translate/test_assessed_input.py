@@ -6,6 +6,7 @@ import json
 from pathlib import Path
 
 import pytest
+from tests.quick.translate.test_importers import Machine
 
 from outlast._internal.assess.sources.subject import read_subject
 from outlast._internal.base.config.document import Document
@@ -15,6 +16,7 @@ from outlast._internal.places.attached.live_configuration import LiveConfigurati
 from outlast._internal.systems.patroni.importers.patroni import PatroniImporter
 from outlast._internal.systems.patroni.live_configuration import take_answers
 from outlast._internal.translate.draft import Draft, DraftNode
+from outlast._internal.translate.importing import import_files
 
 PATRONI = "scope: shop\nname: db1\nbootstrap:\n  dcs:\n    ttl: 40\n"
 COMPOSE = "services:\n  db1:\n    image: patroni\n    volumes: ['./patroni.yml:/etc/patroni.yml']\n"
@@ -109,3 +111,33 @@ async def test_a_replaced_importer_reads_what_a_container_mounts(monkeypatch: py
     Path("compose.yml").write_text(COMPOSE)
     monkeypatch.setitem(IMPORTERS, "patroni", Stricter())
     assert (await read_subject(["compose.yml"])).spec.nodes[0].tags == {"clonefrom": True}
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "servers"),
+    [
+        ("compose.yml", "services:\n  db: {image: postgres}\n", 1),
+        ("compose.yml", "services:\n  main: {image: postgres}\n  replica: {image: postgres}\n", 2),
+        ("compose.yml", "services:\n  db: {image: postgres, deploy: {replicas: 2}}\n", 2),
+        ("compose.yml", "services:\n  db: {image: patroni}\n  etcd: {image: etcd}\n", 1),
+        ("values.yaml", "postgresql: {architecture: standalone}\n", 1),
+        ("pgpool.conf", "backend_hostname0 = 'db'\n", 1),
+    ],
+)
+async def test_servers_without_a_standby_are_imported_but_not_assessed(
+    name: str, text: str, servers: int
+) -> None:
+    Path(name).write_text(text)
+    imported = import_files([name], Machine())
+    assert (len(imported.spec.nodes), imported.warnings[0]) == (servers, imported.unreplicated)
+    with pytest.raises(ConfigError, match="one server" if servers == 1 else "no replication") as refusal:
+        await read_subject([name])
+    assert "--nodes" in str(refusal.value.hint)
+    assert len((await read_subject([name], nodes=3)).spec.nodes) == 3
+
+
+def test_an_unknown_image_may_set_up_replication() -> None:
+    Path("compose.yml").write_text(
+        "services:\n  main: {image: acme/postgres}\n  replica: {image: acme/postgres}\n"
+    )
+    assert import_files(["compose.yml"], Machine()).unreplicated is None

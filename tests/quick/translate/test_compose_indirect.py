@@ -139,7 +139,7 @@ def test_a_missing_dockerfile_may_hide_a_manager(tmp_path: Path) -> None:
     assert "the cluster manager is unknown" in warnings(found)
 
 
-def test_a_lone_server_gets_standbys_with_a_warning(tmp_path: Path) -> None:
+def test_a_lone_server_gets_a_warning(tmp_path: Path) -> None:
     assert "has one server" in warnings(project(tmp_path, PRIMARY))
 
 

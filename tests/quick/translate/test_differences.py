@@ -78,7 +78,6 @@ MISTAKES = {
     "pg2.yml:3: two nodes are named pg1": edited(PATRONI, "name: pg2", "name: pg1"),
     "postgresql.callbacks": edited(PATRONI, DATA_DIR, "  callbacks: {on_start: /bin/move -p third-secret}\n"),
     "postgresql.future_setting": edited(PATRONI, DATA_DIR, "  future_setting: 1\n"),
-    "watchdog.mode": edited(PATRONI, "required", "automatic"),
     "haproxy.cfg:14: HAProxy does not list pg2": edited(PATRONI, "  server pg2", "# server pg2"),
     "haproxy.cfg:19: HAProxy does not check pg2": edited(PATRONI, ".12:5432 check", ".12:5432"),
     "haproxy.cfg:19: server pg2: weight 0": edited(PATRONI, ".12:5432 check", ".12:5432 weight 0 check"),

@@ -40,7 +40,7 @@ def test_three_patroni_files_and_their_balancers_are_one_cluster() -> None:
     assert spec.haproxy.read_check == "/replica?lag=16MB"
     assert spec.pgbouncer["default_pool_size"] == "10"
     assert (spec.database, spec.user) == ("orders", "orders_app")
-    assert spec.patroni["ttl"] == 20 and spec.watchdog and spec.checksums
+    assert spec.patroni["ttl"] == 20 and not spec.watchdog and spec.checksums
 
 
 def test_changed_and_omitted_patroni_settings_have_a_reason() -> None:
@@ -246,10 +246,10 @@ def test_pgpool_before_repmgr_is_left_out_with_a_warning(tmp_path: Path) -> None
     assert any("does not route clients through Pgpool-II" in warning.text for warning in found.warnings)
 
 
-def test_a_single_timescale_container_expands_to_a_cluster(tmp_path: Path) -> None:
+def test_a_single_timescale_container_stays_one_server(tmp_path: Path) -> None:
     (file,) = files(tmp_path, c_yml=TIMESCALE)
     spec = imported(file).spec
-    assert (len(spec.nodes), spec.version, spec.user, spec.database) == (3, 16, "app", "metrics")
+    assert (len(spec.nodes), spec.version, spec.user, spec.database) == (1, 16, "app", "metrics")
     assert spec.postgresql.parameters["max_connections"] == "50"
 
 

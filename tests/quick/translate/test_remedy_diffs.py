@@ -71,7 +71,10 @@ async def changes(
     for name, text in files.items():
         Path(name).write_bytes(text.encode())
     system = "patroni" if "cnpg.yaml" in files else None
-    found = (await read_subject([next(iter(files))], settings=more, system=system)).changes(settings)
+    nodes = 3 if files.keys() & {"pgpool.conf", "pigsty.yml"} else None  # These list one server.
+    found = (await read_subject([next(iter(files))], settings=more, system=system, nodes=nodes)).changes(
+        settings
+    )
     assert all(Path(name).read_bytes() == text.encode() for name, text in files.items())
     return found
 

@@ -12,11 +12,13 @@ from outlast._internal.base.config.importers.base import At, Source
 from outlast._internal.base.config.importers.importer import Importer
 from outlast._internal.base.config.importers.registry import IMPORTERS
 from outlast._internal.base.config.snapshot import ACTIVE_SNAPSHOT, FileSnapshot
+from outlast._internal.base.errors import ConfigError
 from outlast._internal.postgres.editing.changes import UserFiles
 from outlast._internal.postgres.editing.editor import EDITORS, ConfigEditor
 from outlast._internal.postgres.editing.literals import LiteralEditor
 from outlast._internal.results.history.assessment import ConfigChange
 from outlast._internal.translate.cluster_file import checked, require_known_manager
+from outlast._internal.translate.draft_state import NODES_DEFAULT
 from outlast._internal.translate.evidence import Basis, ImportOptions
 from outlast._internal.translate.importing import Imported, import_files
 from outlast._internal.translate.other_files import expanded, format_of
@@ -44,6 +46,8 @@ class AssessedCluster:
 def translated_cluster(
     files: Sequence[str], live: Sequence[tuple[Importer, Source]], format_: str | None, options: ImportOptions
 ) -> AssessedCluster:
+    """Translate the files. Raises ConfigError unless they describe a replicated cluster with a known manager."""
+
     def read(settings: Sequence[str]) -> Imported:
         stated = replace(options, settings=tuple(settings))
         return import_files(files, ThisMachine(), format_=format_, options=stated, more=live)
@@ -53,6 +57,7 @@ def translated_cluster(
         imported = read(options.settings)
         editors = _editors(snapshot, dict.fromkeys(expanded(files)[0], format_) if format_ else {})
     require_own_manager(imported.spec)
+    _require_replication(imported)
     require_known_manager(imported, names)
     imported = checked(imported, names)
     unsure = [fact for fact in imported.facts if fact.evidence.basis is not Basis.READ]
@@ -69,6 +74,19 @@ def translated_cluster(
         origins=_origins(imported),
     )
     return AssessedCluster(imported.spec, warnings, tuple(files), user_files.changes)
+
+
+def _require_replication(imported: Imported) -> None:
+    if (caveat := imported.unreplicated) is None:
+        return
+    count = len(imported.spec.nodes)
+    raise ConfigError(
+        f"{caveat.text}, so no assessment can pass",
+        file=caveat.at.file if caveat.at else None,
+        line=caveat.at.line if caveat.at else None,
+        hint=f"add the standbys' configuration, or pass --nodes {count if count > 1 else NODES_DEFAULT} to test "
+        "these settings on a cluster whose replication Outlast sets up",
+    )
 
 
 def _editors(snapshot: FileSnapshot, stated: Mapping[str, str]) -> list[tuple[ConfigEditor, list[str]]]:

@@ -44,6 +44,10 @@ def _expanded(source: Source, draft: Draft, kind: str, seen: list[Path]) -> Iter
         if line.name in INCLUDES:
             for other in included(draft, at, line.value, seen, folder=line.name == "include_dir"):
                 yield from _expanded(other, draft, kind, seen)
+        elif kind != "postgresql" and line.key not in (line.name, "delegate_IP"):
+            draft.warn(
+                at, f"{kind} ignores a name that is not in lower case, and so does the lab", harmless=True
+            )
         else:
             yield Assignment(at, "", line.name, line.value)
 

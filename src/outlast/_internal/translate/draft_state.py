@@ -33,7 +33,7 @@ from outlast._internal.translate.machine import Machine
 from outlast._internal.translate.records import FileCopy, HbaRules, LoginOrigin, NeededLogin
 
 NODES_DEFAULT: Final = 3
-"""The default number of nodes if the files describe one or none. Synchronous replication may require more."""
+"""The default number of nodes if the files leave it open. Synchronous replication may require more."""
 
 DEFINITE: Final = 8
 """The strength of evidence (see ``DraftState.claim``) at or above which the cluster manager counts as certain.
@@ -105,6 +105,8 @@ class DraftState:
         claimed: Where each value passed to ``expect_unique`` was first seen.
         data_directories: The data directories that each program's files name.
         unrendered: The lines that were left out only because they are templates.
+        server_list: The location of a list that holds all servers of the cluster, unlike one node's own file.
+        unlinked: The location of each supposed standby for which the files configure no replication, by name.
     """
 
     machine: Machine
@@ -137,6 +139,13 @@ class DraftState:
     data_directories: dict[str, dict[str, At]] = field(default_factory=dict)
     unrendered: set[At] = field(default_factory=set)
     _copy: FileCopy | None = None
+    server_list: At | None = None
+    unlinked: dict[str, At] = field(default_factory=dict)
+
+    @property
+    def is_single_server(self) -> bool:
+        """Whether the files show that the cluster has only one server."""
+        return self.server_list is not None and len(self.nodes) - self.added_nodes == 1
 
     def read(self, fact: Fact, at: At) -> None:
         """Record that a file explicitly gives a key property of the cluster, such as its manager or its version."""

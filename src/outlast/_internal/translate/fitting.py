@@ -9,6 +9,7 @@ from pydantic import JsonValue
 from outlast._internal.base.config.importers.base import Action, ImportNote, shown
 from outlast._internal.base.config.importers.importer import ChecksSettings
 from outlast._internal.base.config.importers.registry import IMPORTERS
+from outlast._internal.deployment.formats.values import words_of
 from outlast._internal.postgres.builds.chosen import PRELOADS
 from outlast._internal.postgres.builds.install import CONTRIB
 from outlast._internal.postgres.servers.hba import rule_error
@@ -34,7 +35,7 @@ def _fit_postgresql(draft: Draft) -> None:
     libraries: list[str] = []
     for setting in PRELOADS:
         value, _ = draft.settings.get(("postgresql", "parameters", setting), ("", None))
-        libraries += [name.strip().strip("'\"") for name in str(value).split(",") if name.strip()]
+        libraries += list(words_of(value))
     version = draft.settings.get(("version",)) or draft.defaults.get(("version",))
     major = version[0] if version is not None else managers_major(draft)
     assert major is None or isinstance(major, int)
@@ -53,16 +54,12 @@ def _fit_postgresql(draft: Draft) -> None:
             draft.assume(Fact.VERSION, why, at)
     for setting in PRELOADS:
         _fit_preload(draft, setting, major)
-    own = {
-        path[2]: value
+    parameters = {
+        str(path[2]): text(value)
         for path, (value, _) in draft.settings.items()
         if path[:2] == ("postgresql", "parameters")
     }
-    preloads = {
-        str(name): "on" if value is True else "off" if value is False else str(value)
-        for name, value in own.items()
-    }
-    _drop_refused(draft, ("postgresql", "parameters"), draft.machine.refused(major, preloads))
+    _drop_refused(draft, ("postgresql", "parameters"), draft.machine.refused(major, parameters))
     # If the user's files disagree on a parameter, the lab uses only one of the values. Check the unused value too,
     # and report it if it is invalid, because it would keep one of the user's nodes from starting.
     for path, (value, at) in draft.disputed.items():
@@ -76,7 +73,7 @@ def _fit_preload(draft: Draft, setting: str, major: int | None) -> None:
     if path not in draft.settings:
         return
     value, at = draft.settings[path]
-    names = [name.strip().strip("'\"") for name in str(value).split(",") if name.strip()]
+    names = list(words_of(value))
     lacking = draft.machine.lacking(major, tuple(names))
     if not lacking:
         return

@@ -12,7 +12,7 @@ from typing import Final
 from pydantic import JsonValue
 
 from outlast._internal.base.config.importers.base import At, Source, shown
-from outlast._internal.deployment.formats.addresses import LOOPBACK, host_and_port
+from outlast._internal.deployment.formats.addresses import LOOPBACK
 from outlast._internal.deployment.formats.haproxy.parser import parse, read_sections
 from outlast._internal.deployment.formats.haproxy.sections import (
     PATRONI_PORT,
@@ -20,10 +20,10 @@ from outlast._internal.deployment.formats.haproxy.sections import (
     READ_PATHS,
     WRITE,
     WRITE_PATHS,
-    Line,
     Section,
     Server,
 )
+from outlast._internal.deployment.model.haproxy import bound_ports, routes_of
 from outlast._internal.translate.draft import Draft
 from outlast._internal.translate.evidence import Fact
 from outlast._internal.translate.haproxy_routing import (
@@ -118,7 +118,10 @@ class HaproxyImporter:
                 if source is main or source not in mains:
                     sections += read_sections(source, sections)
             with draft.copy_of(self.name, At(main.file, None, "")):
-                self._take(main, sections, draft)
+                self._take(main, [section for section in sections if not section.is_disabled], draft)
+            for section in sections:
+                if section.is_disabled:
+                    draft.leave_out(section.at, "the section is disabled", harmless=True)
         for source in sources:
             for at in parse([source]).guesses:
                 draft.warn(
@@ -165,9 +168,7 @@ def _frontends(backend: Section, sections: Sequence[Section]) -> list[Section]:
         section
         for section in sections
         if section.kind in ("frontend", "listen")
-        if section is backend
-        or any(section.all("default_backend", backend.name))
-        or any(section.all("use_backend", backend.name))
+        if section is backend or any(line.words[1] == backend.name for line in routes_of(section))
     ]
 
 
@@ -356,8 +357,8 @@ def _claim(draft: Draft, backends: Sequence[Section]) -> None:
 def _take_port(draft: Draft, backend: Section, frontends: Sequence[Section]) -> None:
     draft.accept(backend.at, f"used as the lab's port for {_purpose(backend)}")
     purpose = "" if backend.role == WRITE else "/read"
+    draft.binds |= {bound.port: purpose for frontend in frontends for bound in bound_ports(frontend)}
     for line in (line for frontend in frontends for line in frontend.all("bind")):
-        _bound(draft, line, purpose)
         draft.change(
             line.at,
             f'the lab uses a free port on 127.0.0.1, unless you set ports: {{"haproxy{purpose}": PORT}}',
@@ -398,15 +399,6 @@ def _take_port(draft: Draft, backend: Section, frontends: Sequence[Section]) -> 
             draft.warn(
                 at, "the lab replaces this health check service with its own role check", replaces="routing"
             )
-
-
-def _bound(draft: Draft, line: Line, purpose: str) -> None:
-    """Record whether a ``bind`` line's port serves writes, reads or statistics.
-
-    Other files, such as docker-compose.yml, refer to the port only by its number.
-    """
-    if len(line.words) > 1 and (port := host_and_port(line.words[1])[1]) is not None:
-        draft.binds[port] = purpose
 
 
 def _number(text: str) -> JsonValue:
@@ -494,7 +486,7 @@ def _note_the_rest(draft: Draft, sections: Sequence[Section], backends: Sequence
             if line.at in noted:
                 continue
             if word == "bind" and any(line.words[0] == "stats" for line in section.lines):
-                _bound(draft, line, "/stats")
+                draft.binds |= {bound.port: "/stats" for bound in bound_ports(section)}
             if section.kind == "global" and word == "maxconn" and line.words[-1].isdecimal():
                 draft.take(line.at, ("haproxy", "maxconn"), _number(line.words[-1]))
             elif not is_used:

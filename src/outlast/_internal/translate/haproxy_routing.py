@@ -19,6 +19,7 @@ from outlast._internal.deployment.formats.addresses import (
     machine_of,
 )
 from outlast._internal.deployment.formats.haproxy.sections import PATRONI_PORT, Line, Section, Server
+from outlast._internal.deployment.model.haproxy import bound_ports
 from outlast._internal.translate.draft import Draft, DraftNode
 from outlast._internal.translate.topology import may_reach, nodes_on
 
@@ -145,15 +146,11 @@ def compare_ports(draft: Draft, frontends: Sequence[Section], sections: Sequence
 
     The kernel would spread the clients among all such sections.
     """
-    binds = [
-        (section in frontends, line.at, *host_and_port(address))
-        for section in sections
-        for line in section.all("bind")
-        for address in "".join(line.words[1:2]).split(",")
-    ]
-    for is_for_writes, at, host, port in binds:
-        own = [other for writes, _, other, number in binds if writes and number == port]
-        if not is_for_writes and own and (host in WILDCARDS or may_reach(host, own)):
-            draft.differ(
-                at, "this section binds the port for writes too", "the lab has a separate port for writes"
-            )
+    for_writes = [bound for frontend in frontends for bound in bound_ports(frontend)]
+    for bound in (
+        bound for section in sections if section not in frontends for bound in bound_ports(section)
+    ):
+        own = [other.host for other in for_writes if other.port == bound.port]
+        if own and (bound.host in WILDCARDS or may_reach(bound.host, own)):
+            yours = "this section binds the port for writes too"
+            draft.differ(bound.line.at, yours, "the lab has a separate port for writes")

@@ -15,6 +15,7 @@ from outlast._internal.base.config.importers.registry import importer_of
 from outlast._internal.base.config.overrides import apply_overrides
 from outlast._internal.base.config.validate import validate
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.wording import joined
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.postgres.system import PostgresSystem
 from outlast._internal.translate import conflicts, sync_guard
@@ -46,6 +47,8 @@ class Imported:
             with how it was determined.
         warnings: How the lab may behave differently from the user's cluster.
         formats: The formats of the files that were read.
+        unreplicated: The warning that the files describe a single server, or servers that do not replicate. It is None
+            if they describe a cluster, or if the user asked for one with ``--nodes``.
     """
 
     spec: ClusterSpec
@@ -53,6 +56,7 @@ class Imported:
     facts: tuple[ImportedFact, ...] = ()
     warnings: tuple[Caveat, ...] = ()
     formats: frozenset[str] = frozenset()
+    unreplicated: Caveat | None = None
 
     def of(self, action: Action) -> tuple[ImportNote, ...]:
         """Return the notes that have this ``action``."""
@@ -115,10 +119,25 @@ def import_files(
     sync_guard.warn_if_weaker(draft, stated_sync, spec)
     sync_guard.warn_if_unseen(draft, spec, result.fact(Fact.SYNC).evidence, sources)
     _warn_of_substitutes(draft, result, timing)
+    if unreplicated := _unreplicated(draft):
+        draft.warnings.insert(0, unreplicated)
+        result = replace(result, unreplicated=unreplicated)
     warnings: dict[str, Caveat] = {}
     for warning in draft.warnings:  # deduplicate, because the nodes' files often cause the same warning
         warnings.setdefault(warning.text, warning)
     return replace(result, spec=_with_differences(draft, result, files), warnings=tuple(warnings.values()))
+
+
+def _unreplicated(draft: Draft) -> Caveat | None:
+    """Return a warning if the files show that there is no standby to fail over to."""
+    if draft.options.nodes is not None:
+        return None
+    if draft.is_single_server:
+        return Caveat(draft.server_list, "your cluster has one server and cannot fail over", harmless=True)
+    if draft.unlinked and draft.options.system is None:
+        text = f"no replication is configured for {joined(list(draft.unlinked))}"
+        return Caveat(next(iter(draft.unlinked.values())), text, replaces="replication")
+    return None
 
 
 def _unrecognised(sources: Sequence[Source], format_: str | None, *, is_alone: bool) -> list[Source]:

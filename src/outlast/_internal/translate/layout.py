@@ -78,7 +78,8 @@ def _add_nodes(draft: DraftState, wanted: int | None, fallback: At) -> None:
         reason = f"--nodes {wanted}"
     elif described < 2:
         standbys, _ = draft.settings.get(("sync_standbys",), (1, None))
-        wanted = max(NODES_DEFAULT, standbys + 1 if isinstance(standbys, int) else 0)
+        needed = standbys + 1 if isinstance(standbys, int) and standbys > 1 else 1
+        wanted = needed if draft.is_single_server else max(NODES_DEFAULT, needed)
         reason = "a single server cannot fail over" if described else "the files list no servers"
     while len(draft.nodes) < (wanted or 0):
         at = draft.nodes[0].at if draft.nodes else fallback

@@ -11,8 +11,17 @@ from outlast._internal.base.config.formats.text import without_comment
 from outlast._internal.base.config.importers.assignments import Assignment
 from outlast._internal.base.config.importers.base import At, Source, is_secret, shown
 from outlast._internal.deployment.formats.addresses import WILDCARDS, machine_of
-from outlast._internal.deployment.formats.pgbouncer import GENERAL, INCLUDE, PgbouncerReader, options_of
+from outlast._internal.deployment.formats.pgbouncer import (
+    GENERAL,
+    INCLUDE,
+    PgbouncerFile,
+    PgbouncerLine,
+    PgbouncerReader,
+    options_of,
+)
 from outlast._internal.deployment.formats.values import words_of
+from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig
+from outlast._internal.deployment.model.pgbouncer_values import expected_instead
 from outlast._internal.translate.conf_file import included, last_lines
 from outlast._internal.translate.draft import Draft
 from outlast._internal.translate.evidence import Precedence
@@ -79,10 +88,13 @@ class PgbouncerImporter:
     def read(self, source: Source, draft: Draft) -> None:
         """Import the pool's settings as they apply to the application's database."""
         draft.service("pgbouncer", "pgbouncer", At(source.file, None, ""))
-        lines = list(_expanded(source, draft, PgbouncerReader(), []))
+        file = PgbouncerFile(source.file, list(_expanded(source, draft, PgbouncerReader(), [])))
+        lines = [_assignment(draft, line) for line in file.lines if line.is_setting]
         settings, databases, users = (
             last_lines((line for line in lines if line.section == section), draft) for section in _SECTIONS
         )
+        for name in settings.keys() & PgbouncerConfig(file).reset_settings:
+            draft.leave_out(settings.pop(name).at, "a later [pgbouncer] header resets it", harmless=True)
         for line in lines:
             if line.section not in _SECTIONS:
                 draft.leave_out(line.at, f"the lab's PgBouncer does not support the [{line.section}] section")
@@ -139,21 +151,29 @@ def pgbouncer_defaults(draft: Draft) -> None:
 
 def _expanded(
     source: Source, draft: Draft, reader: PgbouncerReader, seen: list[Path]
-) -> Iterator[Assignment]:
-    """Yield each setting, expanding includes. Trailing comments and quotes around a value are stripped."""
+) -> Iterator[PgbouncerLine]:
     for line in reader.lines(source):
-        section = line.section.lower()
         if line.name == INCLUDE:
             for other in included(draft, At(line.file, line.line, "include"), line.value, seen):
                 yield from _expanded(other, draft, reader, seen)
-        elif line.is_setting:
-            at = At(line.file, line.line, f"{section}.{line.name}")
-            value = re.sub(r"^'(.*)'$", r"\1", without_comment(line.value).partition(" ;")[0].strip())
-            yield Assignment(at, section, line.name.lower() if section == GENERAL else line.name, value)
-        elif not line.name:
-            raise At(line.file, line.line, section).error(
+        elif line.name:
+            yield line
+        else:
+            raise At(line.file, line.line, line.section).error(
                 "invalid assignment", hint="each line must be NAME = VALUE, a [section] or a comment"
             )
+
+
+def _assignment(draft: Draft, line: PgbouncerLine) -> Assignment:
+    """Return a setting without its quotes and trailing comment. Record a difference if PgBouncer refuses those."""
+    section = line.section.lower()
+    at = At(line.file, line.line, f"{section}.{line.name}")
+    value = re.sub(r"^'(.*)'$", r"\1", without_comment(line.value).partition(" ;")[0].strip())
+    if section == GENERAL and value != line.value and expected_instead(line.name, line.value):
+        draft.differ(
+            at, f"PgBouncer refuses the quotes or the comment in {line.name}", "the lab removes them"
+        )
+    return Assignment(at, section, line.name.lower() if section == GENERAL else line.name, value)
 
 
 def _database(draft: Draft, lines: Mapping[str, Assignment]) -> Assignment | None:

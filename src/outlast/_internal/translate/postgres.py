@@ -12,9 +12,9 @@ from pydantic import JsonValue
 from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
 from outlast._internal.base.config.importers.base import Action, At, ImportNote, is_secret, shown
 from outlast._internal.base.secrets.suspects import may_hold_secret
-from outlast._internal.deployment.formats.conf_units import as_boolean
-from outlast._internal.deployment.formats.hba import TYPES
-from outlast._internal.deployment.formats.values import switch, words_of
+from outlast._internal.deployment.formats.conf_units import as_boolean, as_number
+from outlast._internal.deployment.formats.hba import PASSWORD_METHODS, parse_rule
+from outlast._internal.deployment.formats.values import words_of
 from outlast._internal.postgres.builds.install import NEWEST_MAJOR, OLDEST_MAJOR
 from outlast._internal.postgres.servers.access import REPLICATOR, SUPERUSER
 from outlast._internal.translate.draft import Draft
@@ -70,9 +70,7 @@ _FOR_THE_MACHINE: Final = re.compile(
     r"\w+_(buffers|mem|cost|workers\w*|director(y|ies))|effective_\w+|max_worker_processes|log_\w+"
 )
 """Matches typical parameters that configure a server's resources, paths and logging."""
-_SIZE: Final = re.compile(r"\s*(\d+)\s*(kB|MB|GB|TB)?\s*")
-_MB: Final = {"kB": 1 / 1024, "MB": 1.0, "GB": 1024.0, "TB": 1024.0**2, None: 8 / 1024}
-_METHODS: Final = ("trust", "md5", "scram-sha-256", "password")
+_BLOCKS_PER_MB: Final = 128
 
 
 def take_parameters(
@@ -86,9 +84,9 @@ def take_parameters(
 
     ``at_of`` returns the file and line of a parameter, given its name.
     """
-    archives = switch(parameters.get("archive_mode")) in (True, "always")
+    archives = as_boolean(parameters.get("archive_mode")) or parameters.get("archive_mode") == "always"
     command = str(parameters.get("archive_command") or "")
-    archives_nowhere = archives and _TRIVIAL_COMMAND.fullmatch(command) is not None
+    archives_nowhere = bool(archives) and _TRIVIAL_COMMAND.fullmatch(command) is not None
     if as_boolean(parameters.get("ssl")):
         draft.supply(TLS_ON)
     for name, value in parameters.items():
@@ -145,12 +143,8 @@ def _is_harmless(draft: Draft, name: str, value: JsonValue) -> bool:
 
 
 def warn_of_one_server(draft: Draft, at: At) -> None:
-    """Warn that the lab has standbys which the user's cluster lacks."""
-    if draft.options.nodes is None:
-        draft.warn(
-            at,
-            "your cluster has one server and cannot fail over; the lab adds standbys unless you pass --nodes 1",
-        )
+    """Record that the cluster has one server. The import warns of that, unless another file adds servers."""
+    draft.server_list = at
 
 
 def _why_not(name: str, value: JsonValue, archives_nowhere: bool) -> str:
@@ -162,7 +156,7 @@ def _why_not(name: str, value: JsonValue, archives_nowhere: bool) -> str:
     if name.startswith(("ssl", "krb_", "gss_")):
         return "" if name == "ssl" and as_boolean(value) is False else _TLS
     if name in ("archive_mode", "archive_command", "archive_library") and not archives_nowhere:
-        if name == "archive_mode" and switch(value) is False:
+        if name == "archive_mode" and as_boolean(value) is False:
             return ""
         return "your WAL archive is not available in the lab; set backup=on to add one"
     if "." in name and may_hold_secret(name, value):
@@ -189,10 +183,9 @@ def _fitting(name: str, value: str | int | float | bool) -> tuple[JsonValue, str
             f"{int(value) * 16}MB",
             f"converted from wal_keep_segments {value} (16 MB per segment), which PostgreSQL 13 removed",
         )
-    if name == "huge_pages" and switch(value) is True:
+    if name == "huge_pages" and as_boolean(value) is True:
         return "try", "the server would not start on a machine without huge pages"
-    size = _SIZE.fullmatch(str(value)) if name == "shared_buffers" else None
-    if size is not None and int(size[1]) * _MB[size[2]] > BUFFERS_MAX_MB:
+    if name == "shared_buffers" and (as_number(value, "8kB") or 0) > BUFFERS_MAX_MB * _BLOCKS_PER_MB:
         return f"{BUFFERS_MAX_MB}MB", f"reduced from {shown(value)}, because all nodes share this machine"
     return value, ""
 
@@ -214,10 +207,8 @@ def take_hba(draft: Draft, lines: Iterable[tuple[At, str]], replicator: str = RE
             kept.append(text)
             continue
         fields = text.split(" ")
-        if reason := _why_no_hba(fields):
+        if reason := _why_no_hba(draft, at, text):
             draft.leave_out(at, reason)
-            if "{{" in text:
-                draft.unrendered.add(at)
             continue
         if replicator not in (REPLICATOR, SUPERUSER) and fields[2:3] == [replicator]:
             fields[2] = REPLICATOR
@@ -237,24 +228,23 @@ def take_hba(draft: Draft, lines: Iterable[tuple[At, str]], replicator: str = RE
         draft.settings["postgresql", "pg_hba"] = ([*known, *more], first or at)
 
 
-def _why_no_hba(fields: list[str]) -> str:
-    """Return why a pg_hba line cannot be used in a lab, or "" if it can."""
-    kind = fields[0]
-    if any("{{" in word for word in fields):
+def _why_no_hba(draft: Draft, at: At, line: str) -> str:
+    """Return why a pg_hba line cannot be used in a lab, or "" if it can. Warn if the line is invalid."""
+    if "{{" in line:
+        draft.unrendered.add(at)
         return "the rule is a template that only Ansible can render"
-    if kind not in TYPES:
-        is_include = kind.startswith("include")
-        return "the rule refers to another file" if is_include else f"{shown(kind)} is not a connection type"
-    if kind in ("hostssl", "hostgssenc"):
+    try:
+        rule = parse_rule(line)
+    except ValueError as error:
+        reason = f"PostgreSQL cannot load the rule {shown(line.partition('=')[0])}: {error}"
+        draft.warn(at, f"{reason}; the rule is skipped")
+        return reason
+    if rule is None or rule.name_files:
+        return "the rule refers to another file"
+    if rule.kind in ("hostssl", "hostgssenc"):
         return "the rule applies only to encrypted connections; set tls=on to enable TLS with the lab's own rules"
-    place = 3 if kind == "local" else 4
-    if kind != "local" and re.fullmatch(r"[0-9.]+", "".join(fields[4:5])) and "/" not in fields[3]:
-        place = 5  # the address is followed by a separate netmask
-    method = "".join(fields[place : place + 1])
-    if method not in _METHODS:
-        return (
-            f"the lab omits rules with the method {shown(method) or 'none'}, because its roles use passwords"
-        )
+    if rule.method not in PASSWORD_METHODS:
+        return f"the lab omits rules with the method {rule.method}, because its roles use passwords"
     return ""
 
 

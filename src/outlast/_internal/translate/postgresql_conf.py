@@ -14,6 +14,7 @@ from outlast._internal.base.config.importers.assignments import Assignment
 from outlast._internal.base.config.importers.base import Action, At, Source, shown
 from outlast._internal.deployment.formats.addresses import is_address
 from outlast._internal.deployment.formats.conf import AUTO_CONF
+from outlast._internal.deployment.formats.conf_units import as_boolean
 from outlast._internal.deployment.formats.values import connection_options
 from outlast._internal.deployment.releases import version_in
 from outlast._internal.translate.conf_file import last_lines, read_conf
@@ -39,7 +40,7 @@ _DEFAULTS: Final = {
     "wal_receiver_timeout": "60s",
 }
 """PostgreSQL's defaults for the timeouts that matter in a failure and that labs normally shorten."""
-_NO_STANDBYS: Final = {"wal_level": ("minimal",), "max_wal_senders": ("0",), "hot_standby": ("off", "false")}
+_NO_STANDBYS: Final = {"wal_level": "minimal", "max_wal_senders": "0"}
 _OWN_NODE: Final = ("primary_conninfo", _NAMES)
 
 
@@ -192,7 +193,10 @@ def _name(draft: Draft, node: DraftNode, name: str) -> None:
 def _take_settings(draft: Draft, lines: Mapping[str, Assignment], *, is_complete: bool) -> None:
     values = {name: line.value for name, line in lines.items()}
     for name, line in lines.items():
-        if line.value.lower() in _NO_STANDBYS.get(name, ()):
+        if line.value.lower() == _NO_STANDBYS.get(name) or (name, as_boolean(line.value)) == (
+            "hot_standby",
+            False,
+        ):
             reason = (
                 f"{name} = {shown(line.value)} is not applied, because a lab's standbys must stream WAL and serve "
                 "reads"

@@ -5,15 +5,12 @@ Source: PostgreSQL manual, "Replication".
 
 from __future__ import annotations
 
-from typing import Final
-
 from pydantic import JsonValue
 
 from outlast._internal.base.config.importers.base import At, shown
+from outlast._internal.deployment.formats.conf_units import as_boolean
 from outlast._internal.deployment.formats.standby_names import VALID_NAMES, StandbyNames, standby_names
 from outlast._internal.translate.draft import Draft
-
-_NO_WAIT: Final = ("off", "local", "false", "no", "0")
 
 
 def parse_standby_names(text: str) -> StandbyNames | None:
@@ -80,7 +77,7 @@ def take_standby_names(draft: Draft, at: At, value: JsonValue, commit: JsonValue
     elif "*" not in wanted.names and len(set(wanted.names)) < len(draft.nodes):
         yours = "synchronous_standby_names does not list every node"
         draft.differ(at, yours, "in the lab, each new primary waits for any of the other nodes")
-    if str(commit).lower() in _NO_WAIT:
+    if as_boolean(commit) is False or str(commit).lower() == "local":
         draft.warn(
             at,
             f"with synchronous_commit {shown(commit)}, commits do not wait for these standbys",

@@ -3,18 +3,34 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from pydantic import JsonValue
 
-from outlast._internal.base.config.document import Document, dotted, kind_of
-from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.document import Document, dotted, kind_of, parse_document
+from outlast._internal.base.config.formats.base import DEPTH_MAX, Path
 from outlast._internal.base.config.importers.base import At, is_secret
 from outlast._internal.translate.draft import Draft
 from outlast._internal.translate.harmless import is_password
 
 Mapped = dict[str, JsonValue]
+
+
+def located_document(file: str, data: object, line_of: Callable[..., int]) -> Document:
+    """Return parsed data as a ``Document``. ``line_of`` takes a value's keys. Raises ConfigError."""
+    lines: dict[Path, int] = {}
+
+    def with_text_keys(value: object, *path: str | int) -> object:
+        if path:
+            lines[path] = line_of(*path)
+        if isinstance(value, dict) and len(path) <= DEPTH_MAX:
+            return {str(key): with_text_keys(inner, *path, str(key)) for key, inner in value.items()}
+        if isinstance(value, list) and len(path) <= DEPTH_MAX:
+            return [with_text_keys(item, *path, index) for index, item in enumerate(value)]
+        return value
+
+    return parse_document("", file=file, parser=lambda _: (with_text_keys(data), lines))
 
 
 class Walk:

@@ -11,7 +11,11 @@ from typing import Final
 
 from outlast._internal.base.config.importers.assignments import Assignment
 from outlast._internal.base.config.importers.base import Action, At, Source, is_secret, shown
+from outlast._internal.deployment.formats.conf_units import as_number
 from outlast._internal.deployment.formats.hba import REPLICATION
+from outlast._internal.deployment.model.conf_files import settings_from
+from outlast._internal.deployment.model.pgpool import PgpoolInstance
+from outlast._internal.deployment.model.pgpool_values import NUMBERED_INTEGERS
 from outlast._internal.deployment.releases import version_in
 from outlast._internal.systems.pgpool.backend_numbers import renumbered_name, renumbered_value
 from outlast._internal.systems.pgpool.defaults import PGPOOL
@@ -44,8 +48,6 @@ _RENAMED: Final = {
 
 _RANKS: Final = re.compile(r"/failover\.sh %d %P((?: [\w-]+=[0-9]{1,3})+)$")
 """Matches the failover command that ``outlast export`` writes, and captures the node priorities."""
-_ON: Final = ("on", "true", "yes", "1")
-_UNITS_MS: Final = {"ms": 1, "s": 1000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
 _CHECK_TIMES: Final = (
     "health_check_period",
     "health_check_timeout",
@@ -115,10 +117,12 @@ class PgpoolImporter:
 
     def _take(self, source: Source, draft: Draft) -> None:
         lines = read_conf(source, draft, "pgpool")
+        values = {name: line.value for name, line in lines.items()}
+        config = PgpoolInstance(settings_from(values, "pgpool", source.file))
         at = lines["backend_hostname0"].at if "backend_hostname0" in lines else At(source.file, None, "")
         draft.claim("pgpool", 7, at)
         is_manager = (draft.options.system or draft.system) == "pgpool"
-        _check_mode(draft, lines)
+        _check_mode(draft, lines, config)
         numbers = _take_backends(draft, lines, is_manager=is_manager)
         if not is_manager:
             manager = draft.options.system or draft.system
@@ -129,8 +133,9 @@ class PgpoolImporter:
             )
             return
         draft.service("pgpool", "pgpool", at)
-        has_watchdog = _take_watchdog(draft, lines)
-        _note_missing(draft, lines, At(source.file, None, ""))
+        draft.server_list = at if numbers else draft.server_list
+        has_watchdog = _take_watchdog(draft, lines.get("use_watchdog"), config)
+        _note_missing(draft, config, At(source.file, None, ""))
         for line in lines.values():
             is_superseded = _RENAMED.get(line.name) in lines
             if is_superseded:
@@ -138,7 +143,7 @@ class PgpoolImporter:
             elif has_watchdog and _WATCHDOG_TIMING.fullmatch(line.name):
                 draft.take(line.at, ("pgpool", line.name), line.value)
             elif not _BACKEND.fullmatch(line.name) and line.name != "use_watchdog":
-                _setting(draft, line, numbers, has_watchdog=_value(lines, "use_watchdog") in _ON)
+                _setting(draft, line, numbers, config)
         for name in (*_DEFAULTS, *(_WATCHDOG_DEFAULTS if has_watchdog else ())):
             draft.default(("pgpool", name), PGPOOL.defaults[name], "Pgpool-II's default")
         if str({**draft.defaults, **draft.settings}["pgpool", "health_check_period"][0]) == "0":
@@ -147,29 +152,29 @@ class PgpoolImporter:
                 "health_check_period is 0, so Pgpool-II detects a failed server only when a client uses it",
                 harmless=True,
             )
-        if not _value(lines, "failover_command"):
+        if not config.has_failover_command:
             draft.warn(
                 At(at.file, None, "failover_command"),
-                "failover_command is not set, so your Pgpool-II never promotes a standby, but the lab's does; if "
-                "another cluster manager handles failover, specify it with --system",
+                "failover_command is not set or does nothing, so your Pgpool-II never promotes a standby, but the "
+                "lab's does; if another cluster manager handles failover, specify it with --system",
                 replaces="failover",
             )
 
 
-def _note_missing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> None:
+def _note_missing(draft: Draft, config: PgpoolInstance, at: At) -> None:
     """Record the replication login, and a difference from the lab for some settings that the user's file lacks."""
     draft.logins.append(NeededLogin("replication", REPLICATION, None))
-    if "listen_addresses" not in lines:
+    if not config["listen_addresses"]:
         draft.differ(
             at, "listen_addresses is not set, so it is localhost", "the lab's Pgpool-II accepts all clients"
         )
     if len(draft.nodes) > 2 and not (
-        _value(lines, "follow_primary_command") or _value(lines, "follow_master_command")
+        config.value("follow_primary_command") or config.value("follow_master_command")
     ):
         draft.differ(
             at, "follow_primary_command is not set", _COMMANDS["follow_primary_command"], replaces="failover"
         )
-    if not _value(lines, "sr_check_user"):
+    if not config["sr_check_user"].text:
         draft.differ(
             at, "sr_check_user is not set", "in the lab, Pgpool-II connects to the servers as the superuser"
         )
@@ -179,7 +184,7 @@ def _value(lines: Mapping[str, Assignment], name: str) -> str:
     return lines[name].value.lower() if name in lines else ""
 
 
-def _check_mode(draft: Draft, lines: Mapping[str, Assignment]) -> None:
+def _check_mode(draft: Draft, lines: Mapping[str, Assignment], config: PgpoolInstance) -> None:
     """Check that the clustering mode is streaming replication.
 
     Any other mode raises ConfigError, with two exceptions: if the mode is ``raw`` or ``--system`` was given, a
@@ -187,10 +192,10 @@ def _check_mode(draft: Draft, lines: Mapping[str, Assignment]) -> None:
     """
     if line := lines.get("backend_clustering_mode"):
         mode = line.value.lower()
-    elif _value(lines, "replication_mode") in _ON:
+    elif config.is_on("replication_mode"):
         line, mode = lines["replication_mode"], "native_replication"
     elif line := lines.get("master_slave_mode"):
-        mode = _value(lines, "master_slave_sub_mode") or "stream" if line.value.lower() in _ON else "raw"
+        mode = _value(lines, "master_slave_sub_mode") or "stream" if config.is_on(line.name) else "raw"
     if line is None or mode in ("streaming_replication", "stream"):
         return
     text = f"the clustering mode is {shown(mode)}, but labs support only streaming_replication"
@@ -279,18 +284,14 @@ def _flags(line: Assignment) -> str:
     return flags
 
 
-def _take_watchdog(draft: Draft, lines: Mapping[str, Assignment]) -> bool:
+def _take_watchdog(draft: Draft, line: Assignment | None, config: PgpoolInstance) -> bool:
     """Add a Pgpool-II service for each watchdog member after the first. Return whether there are several members."""
-    line = lines.get("use_watchdog")
     if line is None:
         return False
-    if line.value.lower() not in _ON:
+    if not config.is_on(line.name):
         draft.accept(line.at, "the watchdog is off, so the lab runs a single Pgpool-II instance")
         return False
-    named = [name for name, member in lines.items() if member.value]
-    count = sum(re.fullmatch(r"hostname\d+", name) is not None for name in named) or 1 + sum(
-        name.startswith("other_pgpool_hostname") for name in named
-    )
+    count = len(config.watchdog_members) or 1 + len(config.numbered("other_pgpool_hostname"))
     if count < 2:
         draft.leave_out(line.at, "the watchdog has only one member")
         draft.warn(
@@ -305,15 +306,14 @@ def _take_watchdog(draft: Draft, lines: Mapping[str, Assignment]) -> bool:
 
 
 def _in_units(line: Assignment) -> str:
-    """Convert a health check duration to whole seconds, or to milliseconds for ``connect_timeout``."""
-    match = re.fullmatch(r"([0-9]{1,9}) *(ms|s|min|h|d|)", line.value)
-    if match is None:
+    """Return a health check's setting as a whole number in its own unit."""
+    limits = NUMBERED_INTEGERS[line.name]
+    if not limits.accepts(line.value):
         raise line.at.error(f"must be an integer, got {shown(line.value)}")
-    own_ms = 1 if line.name == "connect_timeout" else 1000
-    return str(int(match[1]) * _UNITS_MS.get(match[2], own_ms) // own_ms)
+    return str(as_number(line.value, limits.unit))
 
 
-def _setting(draft: Draft, line: Assignment, numbers: Mapping[int, int], *, has_watchdog: bool) -> None:
+def _setting(draft: Draft, line: Assignment, numbers: Mapping[int, int], config: PgpoolInstance) -> None:
     name, at = line.name, line.at
     if name == "failover_command" and (ranks := _RANKS.search(line.value)):
         priorities = {node: int(rank) for node, rank in re.findall(r"(\S+)=(\d+)", ranks[1])}
@@ -348,7 +348,7 @@ def _setting(draft: Draft, line: Assignment, numbers: Mapping[int, int], *, has_
         draft.leave_out(
             at,
             "the lab uses its own watchdog addresses and commands",
-            harmless=not has_watchdog or not line.value,
+            harmless=not config.is_on("use_watchdog") or not line.value,
         )
     elif name == "backend_clustering_mode":
         note = draft.accept if line.value == "streaming_replication" else draft.change
@@ -361,11 +361,9 @@ def _setting(draft: Draft, line: Assignment, numbers: Mapping[int, int], *, has_
         draft.leave_out(
             at,
             "the lab does not use your certificates; set tls=on to generate test certificates",
-            harmless=name != "ssl" or line.value.lower() not in _ON,
+            harmless=name != "ssl" or not config.is_on(name),
         )
-    elif name == "health_check_max_retries" and not re.fullmatch("[0-9]{1,9}", line.value):
-        raise at.error(f"must be an integer, got {shown(line.value)}")
-    elif name in _CHECK_TIMES:
+    elif name in (*_CHECK_TIMES, "health_check_max_retries"):
         draft.take(at, ("pgpool", name), _in_units(line))
     elif line.value == "" or "/" in line.value:
         draft.leave_out(

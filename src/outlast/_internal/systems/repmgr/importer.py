@@ -11,6 +11,9 @@ from typing import Final
 
 from pydantic import JsonValue
 
+from outlast._internal.deployment.model.conf_files import settings_from
+from outlast._internal.deployment.model.repmgr import RepmgrNode
+from outlast._internal.deployment.model.repmgr_values import objection
 from outlast._internal.systems.repmgr import settings
 from outlast.plugins.postgres import sdk as pg
 from outlast.sdk import Assignment, At, Source, shown
@@ -49,10 +52,6 @@ _HARMLESS: Final = (
 )
 _SLOTS: Final = "the lab's standbys use replication slots"
 _DELAYS: Final = ("promote_delay", "failover_delay", "recovery_min_apply_delay")
-_SWITCHES: Final = {
-    **dict.fromkeys(("on", "true", "yes", "1"), True),
-    **dict.fromkeys(("off", "false", "no", "0"), False),
-}
 _DEFAULT: Final = "repmgr's default"
 _MANUAL: Final = "failover is manual, so no standby is promoted automatically"
 _MANUAL_BY_DEFAULT: Final = f"failover is manual ({_DEFAULT}), so no standby is promoted automatically"
@@ -82,7 +81,10 @@ def take_repmgr_conf(draft: pg.Draft, source: Source, node: pg.DraftNode | None)
         node: The node that the file belongs to. If it is None, the file's ``node_name`` and ``conninfo``
             identify the node.
     """
-    lines = pg.read_conf(source, draft)
+    lines = pg.read_conf(source, draft, "repmgr")
+    config = RepmgrNode(
+        settings_from({name: line.value for name, line in lines.items()}, "repmgr", source.file)
+    )
     named = lines.get("node_name") or lines.get("conninfo")
     if named is None and node is None:
         raise At(source.file, None, "").error(
@@ -91,10 +93,8 @@ def take_repmgr_conf(draft: pg.Draft, source: Source, node: pg.DraftNode | None)
     at = named.at if named else At(source.file, None, "")
     draft.claim("repmgr", 8, at)
     draft.unknown(pg.Fact.SYNC, pg.IN_POSTGRESQL_CONF)
-    name = lines["node_name"].value if "node_name" in lines else ""
-    options = pg.connection_options(lines["conninfo"].value) if "conninfo" in lines else {}
-    host, port = options.get("host") or options.get("hostaddr", ""), options.get("port", "5432")
-    if node is None and "witness" in f"{name} {host}".lower():
+    name, host = config.value("node_name"), config.login["host"]
+    if node is None and (config.is_witness or "witness" in host.lower()):
         draft.service("witness", name or "witness", at)
         draft.differ(at, "the witness", "the lab runs it on its own host, in the primary's location")
         draft.warn(
@@ -110,19 +110,19 @@ def take_repmgr_conf(draft: pg.Draft, source: Source, node: pg.DraftNode | None)
             )
         return
     is_own_file = node is None
-    node = node or draft.own_node(name, host, int(port) if re.fullmatch("[0-9]{1,5}", port) else None, at)
-    _take_node(draft, node, lines)
+    node = node or draft.own_node(name, host, config.port, at)
+    _take_node(draft, node, lines, config)
     _take_failover(draft, node, lines.get("failover"), at)
     with draft.copy_of("repmgr.conf", At(source.file, None, "")):
         connection = lines["conninfo"].at if "conninfo" in lines else at
-        _take_connection(draft, options, connection)
+        _take_connection(draft, config.connection, connection)
         _default_timing(draft, lines, at)
         for line in lines.values():
             if line.name not in _OF_NODE:
-                _take_setting(draft, line)
+                _take_setting(draft, line, config)
     _note_missing(draft, lines, At(source.file, None, ""))
     if is_own_file:
-        _check_identity(draft, lines, options, connection)
+        _check_identity(draft, lines, config, connection)
 
 
 def _note_missing(draft: pg.Draft, lines: Mapping[str, Assignment], at: At) -> None:
@@ -137,11 +137,9 @@ def _note_missing(draft: pg.Draft, lines: Mapping[str, Assignment], at: At) -> N
             draft.differ(at, f"{name} is not set", "the lab supplies it", harmless=True)
 
 
-def _check_identity(
-    draft: pg.Draft, lines: Mapping[str, Assignment], options: Mapping[str, str], at: At
-) -> None:
+def _check_identity(draft: pg.Draft, lines: Mapping[str, Assignment], config: RepmgrNode, at: At) -> None:
     """Record the settings that could prevent this node from registering, or other nodes from reaching it."""
-    host, user = options.get("host") or options.get("hostaddr", ""), options.get("user")
+    host, user, database = config.login["host"], config.connection.get("user"), config.login["dbname"]
     if host.startswith("/") or pg.machine_of(host) == "localhost":
         draft.differ(
             at,
@@ -152,28 +150,28 @@ def _check_identity(
         draft.expect_unique(line.at, f"the node_id {shown(line.value)}")
     if line := lines.get("data_directory"):
         draft.expect_data_in(line.at, line.value)
-    replicator = lines["replication_user"].value if "replication_user" in lines else user
-    database = options.get("dbname") or user or "postgres"
-    draft.expect_login("replication", "replication", replicator)
+    draft.expect_login("replication", "replication", config.value("replication_user") or user)
     draft.expect_login("repmgr", database, user)
     draft.expect_login("repmgr", database, user, "own address")
 
 
-def _number(line: Assignment, least: int) -> int:
-    if not re.fullmatch(r"-?[0-9]{1,9}", line.value) or int(line.value) < least:
-        raise line.at.error(f"must be an integer of at least {least}, got {shown(line.value)}")
-    return int(line.value)
+def _check_value(line: Assignment) -> None:
+    if expected := objection(line.name, line.value):
+        raise line.at.error(f"must be {expected}, got {shown(line.value)}")
 
 
-def _take_node(draft: pg.Draft, node: pg.DraftNode, lines: Mapping[str, Assignment]) -> None:
+def _take_node(
+    draft: pg.Draft, node: pg.DraftNode, lines: Mapping[str, Assignment], config: RepmgrNode
+) -> None:
     for name in ("node_id", "node_name", "conninfo"):
         if name in lines:
             draft.accept(lines[name].at, f"the node {node.name}", key=("nodes", node.name))
     if line := lines.get("priority"):
-        node.priority = _number(line, 0)
+        _check_value(line)
+        node.priority = config.number("priority")
         draft.accept(line.at, f"used as the priority of {node.name}")
     elif node.priority is None:
-        node.priority = 100
+        node.priority = config.number("priority")
     if line := lines.get("location"):
         node.tags["location"] = line.value
         draft.accept(line.at, f"used as the location of {node.name}")
@@ -241,7 +239,7 @@ def _default_timing(draft: pg.Draft, lines: Mapping[str, Assignment], at: At) ->
             )
 
 
-def _take_setting(draft: pg.Draft, line: Assignment) -> None:
+def _take_setting(draft: pg.Draft, line: Assignment, config: RepmgrNode) -> None:
     name, at = line.name, line.at
     if name in _HOOKS or name in _USUAL_COMMANDS:
         if name in _USUAL_COMMANDS and re.fullmatch(
@@ -263,10 +261,10 @@ def _take_setting(draft: pg.Draft, line: Assignment) -> None:
     elif name in ("pg_bindir", "data_directory") and (version := pg.version_in(line.value)):
         pg.take_version(draft, version, at)
     elif name == "use_replication_slots":
-        note = draft.accept if _SWITCHES.get(line.value.lower()) else draft.change
+        note = draft.accept if config.is_on(name) else draft.change
         note(at, _SLOTS)
     elif name in settings.DEFAULTS and name != "rejoin_delay" and name != "log_level":
-        draft.take(at, ("repmgr", name), _value(line))
+        draft.take(at, ("repmgr", name), _value(line, config))
     else:
         draft.leave_out(
             at,
@@ -277,10 +275,9 @@ def _take_setting(draft: pg.Draft, line: Assignment) -> None:
             draft.warn(at, f"the lab does not support {name}")
 
 
-def _value(line: Assignment) -> JsonValue:
-    default, text = settings.DEFAULTS[line.name], line.value.lower()
+def _value(line: Assignment, config: RepmgrNode) -> JsonValue:
+    _check_value(line)
+    default = settings.DEFAULTS[line.name]
     if isinstance(default, bool):
-        if text not in _SWITCHES:
-            raise line.at.error(f"must be true or false, got {shown(line.value)}")
-        return _SWITCHES[text]
-    return _number(line, min(default, 1)) if isinstance(default, int) else text
+        return config.is_on(line.name)
+    return config.number(line.name) if isinstance(default, int) else line.value.lower()

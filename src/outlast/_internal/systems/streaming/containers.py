@@ -28,6 +28,9 @@ _UPSTREAM: Final = re.compile(
 )
 _STANDBY_NAME: Final = re.compile(r"replica(?!tion)|standby|slave|secondary|follower", re.IGNORECASE)
 _PRIMARY_NAME: Final = re.compile(r"primary|master|leader|main", re.IGNORECASE)
+_STOCK_IMAGE: Final = re.compile(
+    r"postgres|bitnami\w*/postgresql|postgis/postgis|pgvector/pgvector|timescale/timescaledb"
+)
 _LOGICAL: Final = re.compile(r"(?i)create\s+subscription|pglogical")
 
 
@@ -77,6 +80,8 @@ class StreamingContainers:
                 continue
             if link.is_guess:
                 draft.assume(Fact.ROLES, "inferred from the service names", link.at)
+                if _is_fully_read(container):
+                    draft.unlinked[container.name] = link.at
                 draft.warn(
                     link.at,
                     f"{container.name} is assumed to be a standby because of its name; no replication settings were "
@@ -113,6 +118,8 @@ class StreamingContainers:
                 f"{primary.name} is a standby of a server outside this project; in the lab it is the primary",
             )
         if primary.copies > 1:
+            if _is_fully_read(primary) and not primary.find(_COPY):
+                draft.unlinked[primary.name] = primary.at
             draft.warn(
                 primary.at,
                 f"no replication was detected between the replicas of {primary.name}; the lab runs them as one "
@@ -124,6 +131,12 @@ class StreamingContainers:
         if len(draft.nodes) == 1 and not links[primary]:
             warn_of_one_server(draft, primary.at)
         take_server_settings(cluster, draft)
+
+
+def _is_fully_read(container: Container) -> bool:
+    """Return whether no unknown image or missing file can set up a container's replication."""
+    is_stock = any(map(_STOCK_IMAGE.fullmatch, container.repositories))
+    return is_stock and not container.missing
 
 
 def _note_manager(cluster: ContainerCluster, draft: Draft, *, shows_replication: bool) -> None:

@@ -24,10 +24,11 @@ from outlast._internal.deployment.formats.addresses import host_and_port, is_add
 from outlast._internal.deployment.formats.etcd import option_name
 from outlast._internal.deployment.formats.hba import REPLICATION
 from outlast._internal.deployment.formats.values import words_of
-from outlast._internal.systems.patroni.importers.duplicate_keys import last_key_wins
+from outlast._internal.systems.patroni.importers.documents import (
+    yaml_document,
+)
 from outlast._internal.systems.patroni.importers.etcd import options_in, take_etcd_options
 from outlast._internal.systems.patroni.importers.patroni import read_patroni
-from outlast._internal.systems.patroni.importers.quoted_tags import with_quoted_tags
 from outlast._internal.translate.compose.readers import ContainerCluster
 from outlast._internal.translate.draft import Draft, DraftNode, cluster_name
 from outlast._internal.translate.evidence import Fact, Precedence
@@ -132,6 +133,10 @@ class PatroniContainers:
             _report_unseen(draft, unseen[0])
         _compare_variables(draft, cluster)
         _take_store(draft, cluster)
+        # If other hosts can reach the DCS, the project may be one of several, each on its own host.
+        stores = cluster.others.get("etcd", [])
+        if len(stores) == len(draft.dcs) == 1 and not stores[0].service.keys() & {"ports", "network_mode"}:
+            draft.server_list = cluster.primary.at
         for container in (*cluster.nodes, *cluster.others.get("job", ()), *cluster.others.get("other", ())):
             if found := container.find(
                 r"patronictl\b.*edit-config|PATCH\b.*/config|\bsed\b.*(synchronous|ttl|nofailover)|>>.*patroni\w*\.ya?ml"
@@ -200,7 +205,7 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> 
             lines[number] = ""
     edited = replace(source, text="\n".join(lines))
     try:
-        document = with_quoted_tags(last_key_wins(edited, draft), edited, draft)
+        document = yaml_document(edited, draft)
     except ConfigError:
         if is_template:
             return False

@@ -8,11 +8,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from patroni.utils import parse_bool, parse_int
 from pydantic import JsonValue
 
 from outlast._internal.base.config.importers.base import At, shown
-from outlast._internal.deployment.model.patroni_dynamic import DEFAULT_TIMING, effective_timing
+from outlast._internal.deployment.formats.patroni import parse_bool, parse_int
+from outlast._internal.deployment.model.patroni_dynamic import (
+    DEFAULT_TIMING,
+    PatroniDynamicConfig,
+)
 from outlast._internal.systems.etcd.section import ELECTION, OPTIONS
 from outlast._internal.systems.patroni.importers.servers import (
     hand_set_sync,
@@ -21,6 +24,7 @@ from outlast._internal.systems.patroni.importers.servers import (
     retract_sync,
     shared_section,
 )
+from outlast._internal.systems.patroni.settings import DYNAMIC_KEYS
 from outlast._internal.translate.draft import Draft
 from outlast._internal.translate.evidence import Fact
 from outlast._internal.translate.synchronous import take_sync
@@ -37,16 +41,7 @@ _FORMER: Final = {
     "master_start_timeout": "primary_start_timeout",
     "master_stop_timeout": "primary_stop_timeout",
 }
-KEYS: Final = (
-    *DEFAULT_TIMING,
-    *_NUMBERS,
-    *_SWITCHES,
-    *_SYNC,
-    *_SLOTS,
-    *_FORMER,
-    "ignore_slots",
-    "standby_cluster",
-)
+KEYS: Final = tuple(sorted(DYNAMIC_KEYS))
 """The keys that have an effect only in the dynamic configuration."""
 
 
@@ -106,7 +101,7 @@ def _setting(draft: Draft, at: At, key: str, value: JsonValue) -> None:
         draft.take(at, ("patroni", key), bool(parse_bool(value)))
     elif key == "ignore_slots":
         draft.take(at, ("patroni", key), value or [])
-    elif (number := parse_int(value, "s" if key == "member_slots_ttl" else None)) is None:
+    elif (number := parse_int(value, "s" if key == "member_slots_ttl" else "")) is None:
         draft.warn(
             at,
             f"Patroni accepts only a plain number here, so it ignores {shown(value)} and uses its default",
@@ -125,6 +120,8 @@ def _setting(draft: Draft, at: At, key: str, value: JsonValue) -> None:
 def _sync(walk: Walk, *path: str) -> None:
     draft = walk.draft
     stated = {key: value for key in _SYNC if (value := walk.get(*path, key)) is not None}
+    config = PatroniDynamicConfig.of(stated)
+    switches = ["synchronous_mode_strict"] if config.is_quorum else _SYNC[:2]
     for key, value in stated.items():
         at = walk.at(*path, key)
         if is_template(value):
@@ -134,18 +131,16 @@ def _sync(walk: Walk, *path: str) -> None:
                 f"{shown(value)} is an unfilled template; replace it with a value, or add --set sync=MODE",
                 about_sync=True,
             )
-        elif key != "synchronous_node_count" and parse_bool(value) is None and not _is_quorum(key, value):
+        elif key in switches and parse_bool(value) is None:
             draft.warn(
                 at, f"Patroni does not recognize the value {shown(value)} and treats it as off", harmless=True
             )
-    mode = stated.get("synchronous_mode")
-    is_quorum = _is_quorum("synchronous_mode", mode)
-    is_on = is_quorum or bool(parse_bool(mode))
+    mode, is_on = stated.get("synchronous_mode"), config.is_synchronous
     at = walk.at(*path, "synchronous_mode")
     if is_on:
         if hand_set_sync(draft):
             retract_sync(draft, "Patroni overrides this parameter when synchronous_mode is on")
-        take_synchronous_mode(draft, at, "quorum" if is_quorum else "on", stated)
+        take_synchronous_mode(draft, at, config)
     elif mode is not None and not is_template(mode) and not hand_set_sync(draft):
         take_sync(draft, at, "off")
     for key in _SYNC[1:]:
@@ -155,25 +150,22 @@ def _sync(walk: Walk, *path: str) -> None:
             draft.leave_out(walk.at(*path, key), "has no effect without synchronous_mode", harmless=True)
 
 
-def _is_quorum(key: str, value: JsonValue) -> bool:
-    return key == "synchronous_mode" and str(value).lower() == "quorum"
-
-
 def timing(walk: Walk, settings: Mapped, *path: str) -> None:
     """Import the effective ttl, loop_wait and retry_timeout. Patroni adjusts values outside its limits."""
-    draft, asked, stated = walk.draft, dict(DEFAULT_TIMING), {}
+    draft, stated = walk.draft, {}
     for key in (key for key in DEFAULT_TIMING if key in settings):
         value, at = walk.get(*path, key), walk.at(*path, key)
         if is_template(value):
             draft.unknown(Fact.TIMING, f"{key} is an unfilled template", at)
             draft.warn(at, f"{shown(value)} is an unfilled template; add --set patroni.{key}=SECONDS")
-        elif isinstance(value, float) or str(value).isdecimal():
-            asked[key], stated[key] = int(value if isinstance(value, float) else str(value)), at
         elif value is not None:
-            raise at.error(f"must be an integer number of seconds, got {shown(value)}")
+            stated[key] = at
     if not stated:
         return
-    runs, first = effective_timing(asked), next(iter(stated.values()))
+    config = PatroniDynamicConfig.of({key: settings[key] for key in stated})
+    for invalid in config.invalid_timeouts:
+        raise stated[invalid.key].error(f"must be an integer number of seconds, got {shown(invalid.value)}")
+    asked, runs, first = config.asked_timing, config.timing, next(iter(stated.values()))
     conflicts = _spell_out_earlier_timing(draft, runs)
     rule = (
         "Patroni enforces ttl ≥ 20, loop_wait ≥ 1, retry_timeout ≥ 3 and loop_wait + 2 × retry_timeout ≤ ttl"
@@ -230,7 +222,7 @@ def _slots(walk: Walk, *path: str) -> None:
 
 
 def _standby_cluster(draft: Draft, at: At, value: JsonValue) -> None:
-    if isinstance(value, dict) and any(value.get(key) for key in ("host", "port", "restore_command")):
+    if PatroniDynamicConfig.of({"standby_cluster": value}).is_standby_cluster:
         warn_standby_cluster(draft, at)
     else:
         draft.leave_out(at, "no upstream cluster is specified", harmless=True)
@@ -246,11 +238,10 @@ def warn_standby_cluster(draft: Draft, at: At) -> None:
     )
 
 
-def take_synchronous_mode(draft: Draft, at: At, mode: str, settings: Mapping[str, JsonValue]) -> None:
-    """Record the mode ``on`` or ``quorum``, with the node count and strict mode from the dynamic ``settings``."""
-    count = parse_int(settings.get("synchronous_node_count"))
-    strict = bool(parse_bool(settings.get("synchronous_mode_strict")))
-    if mode == "quorum" and count is not None and count < 1 and not strict:
+def take_synchronous_mode(draft: Draft, at: At, config: PatroniDynamicConfig) -> None:
+    """Record the mode of a synchronous configuration, with its node count and strictness."""
+    count = config.synchronous_node_count
+    if config.is_quorum and count < 1:
         draft.warn(
             at,
             f"synchronous_node_count is {count}, so Patroni cannot form a quorum and may not fail over; the lab uses "
@@ -259,5 +250,4 @@ def take_synchronous_mode(draft: Draft, at: At, mode: str, settings: Mapping[str
         )
         take_sync(draft, at, "off")
     else:
-        # In every other case, Patroni picks one standby even if the count is 0.
-        take_sync(draft, at, mode, count=count or 1, strict=strict)
+        take_sync(draft, at, "quorum" if config.is_quorum else "on", count=count, strict=config.is_strict)

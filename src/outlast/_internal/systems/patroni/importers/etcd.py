@@ -12,11 +12,18 @@ from typing import Final
 from outlast._internal.base.config.importers.base import At, Source, shown
 from outlast._internal.base.wording import plural
 from outlast._internal.deployment.formats.addresses import WILDCARDS, host_and_port, machine_of
-from outlast._internal.deployment.formats.etcd import TYPICAL_OPTIONS, is_configuration_file, option_name
-from outlast._internal.deployment.formats.options import statements_in
+from outlast._internal.deployment.formats.etcd import (
+    TYPICAL_OPTIONS,
+    is_configuration_file,
+    parse_peers,
+    read_statements,
+)
 from outlast._internal.deployment.formats.values import words_of
+from outlast._internal.deployment.model.etcd import DEFAULTS
 from outlast._internal.systems.etcd.section import OPTIONS
-from outlast._internal.systems.patroni.importers.duplicate_keys import last_key_wins
+from outlast._internal.systems.patroni.importers.documents import (
+    yaml_document,
+)
 from outlast._internal.translate.draft import Draft
 from outlast._internal.translate.harmless import is_volatile
 from outlast._internal.translate.other_files import note_unread
@@ -48,7 +55,7 @@ class EtcdImporter:
     def read(self, source: Source, draft: Draft) -> None:
         """Import the timeouts and limits, and compare etcd's members with those that Patroni's files list."""
         if is_configuration_file(source.text):
-            document = last_key_wins(source, draft)
+            document = yaml_document(source, draft, "etcd")
             options = {
                 name: (_text(value), At(source.file, document.place((name,)).line, name))
                 for name, value in document.data.items()
@@ -71,12 +78,8 @@ def _text(value: object) -> str:
 
 def options_in(source: Source) -> Iterator[tuple[str, tuple[str, At]]]:
     """Yield each ETCD_* variable and command-line option in a file as (name, (value, location))."""
-    for statement in statements_in(source.text):
-        if statement.key.startswith(("--", "ETCD_")):
-            yield (
-                option_name(statement.key),
-                (statement.value, At(source.file, statement.line, statement.key)),
-            )
+    for name, setting in read_statements(source).items():
+        yield name, (setting.text, At(source.file, setting.line, setting.key))
 
 
 def take_etcd_options(draft: Draft, options: Options, member: At) -> None:
@@ -112,13 +115,15 @@ def _check_identity(draft: Draft, options: Options) -> None:
             draft.expect_unique(options[name][1], f"etcd's {name} {shown(values[name])}")
     if is_volatile(values.get("data-dir")):
         draft.differ(options["data-dir"][1], "a reboot may empty this data directory", lab)
-    peers = list(words_of(values.get("initial-cluster", "")))
-    listening = list(map(host_and_port, words_of(values.get("listen-peer-urls", "localhost:2380"))))
+    peers = parse_peers(values.get("initial-cluster", ""))
+    listening = list(
+        map(host_and_port, words_of(values.get("listen-peer-urls", DEFAULTS["listen-peer-urls"])))
+    )
     if len(peers) < 2:
         return
     for url in words_of(values.get("initial-advertise-peer-urls", "")):
         at, (host, port) = options["initial-advertise-peer-urls"][1], host_and_port(url)
-        if "name" in values and f"{values['name']}={url}" not in peers:
+        if "name" in values and url not in peers.get(values["name"], ()):
             draft.differ(at, "initial-cluster lacks this member's name with this URL", lab)
         elif not may_reach(host, [own for own, number in listening if number == port]):
             draft.differ(at, "etcd does not listen on the peer URL that it advertises", lab)
@@ -135,7 +140,7 @@ def _is_local(urls: str) -> bool:
 def _compare_members(draft: Draft, options: Options, at: At) -> None:
     own, _ = options.get("advertise-client-urls", ("", at))
     peers, at = options.get("initial-cluster", ("", at))
-    hosts = list({word.partition("=")[0]: host_and_port(word)[0] for word in words_of(peers)}.values())
+    hosts = [host_and_port(urls[0])[0] for urls in parse_peers(peers).values()]
     hosts = hosts or _hosts(own)[:1] or ["localhost"]
     if not draft.dcs:
         draft.dcs = {f"{host}:{2379 + hosts[:index].count(host)}": at for index, host in enumerate(hosts)}

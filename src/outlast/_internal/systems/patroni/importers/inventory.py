@@ -247,6 +247,7 @@ def _node(settings: Settings, host: str, at: At, *, is_primary: bool) -> None:
     if any(address in node.hosts and node.at.file == at.file for node in draft.nodes):
         address = host  # hosts behind one SSH address are still separate nodes
     node = draft.node(text.get("hostname") or ("" if is_address(host) else host), address, 5432, at)
+    draft.server_list = at
     draft.expect_unique(at, f"the node name {node.name}")
     if is_primary:
         if any(other.role == "primary" and other is not node for other in draft.nodes):

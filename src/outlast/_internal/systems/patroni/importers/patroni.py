@@ -8,7 +8,6 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from patroni.utils import parse_bool, parse_int
 from pydantic import JsonValue
 
 from outlast._internal.base.config.document import Document
@@ -16,14 +15,18 @@ from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
 from outlast._internal.base.config.importers.base import Action, At, Source, shown
 from outlast._internal.base.secrets.suspects import may_hold_secret
 from outlast._internal.deployment.formats.addresses import host_and_port
-from outlast._internal.deployment.formats.patroni import parse_watchdog_mode
+from outlast._internal.deployment.formats.patroni import parse_bool, parse_int, parse_watchdog_mode
 from outlast._internal.deployment.formats.values import switch
+from outlast._internal.deployment.model.patroni_dynamic import PatroniDynamicConfig
 from outlast._internal.postgres.servers.access import REPLICATOR, SUPERUSER
-from outlast._internal.systems.patroni.importers.duplicate_keys import last_key_wins
+from outlast._internal.systems.patroni.importers.documents import (
+    local_model,
+    warn_of_quoted_switch,
+    yaml_document,
+)
 from outlast._internal.systems.patroni.importers.dynamic import KEYS, defaults, take_synchronous_mode
 from outlast._internal.systems.patroni.importers.dynamic import dynamic as dynamic
 from outlast._internal.systems.patroni.importers.dynamic import timing as timing
-from outlast._internal.systems.patroni.importers.quoted_tags import warn_of_quoted_tag, with_quoted_tags
 from outlast._internal.systems.patroni.importers.servers import (
     YOUR_PROGRAM,
     is_template,
@@ -36,7 +39,7 @@ from outlast._internal.systems.patroni.importers.stores import store as store
 from outlast._internal.systems.patroni.importers.wiring import check_wiring
 from outlast._internal.systems.patroni.settings import PRIORITY_TAGS, SWITCH_TAGS, WATCHDOG_MARGIN_S
 from outlast._internal.translate.draft import Draft, DraftNode, cluster_name
-from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.evidence import Fact, Precedence
 from outlast._internal.translate.harmless import SECRET_LEFT_OUT
 from outlast._internal.translate.postgres import (
     nearest_major,
@@ -75,11 +78,11 @@ class PatroniImporter:
 
     def read(self, source: Source, draft: Draft) -> None:
         """Import one node and the cluster-wide settings, or Patroni's dynamic configuration if the file holds that."""
-        document = last_key_wins(source, draft)
+        document = yaml_document(source, draft)
         if is_dynamic_config(document.data):
             read_live_config(document, source.file, draft)
         elif _is_selected(Walk(document, draft, source.file)):
-            read_patroni(with_quoted_tags(document, source, draft), source.file, draft)
+            read_patroni(document, source.file, draft)
 
     def read_node(self, document: Document, file: str, draft: Draft, node: DraftNode | None) -> None:
         """Import the patroni.yml that was found in a container."""
@@ -107,6 +110,8 @@ def read_patroni(document: Document, file: str, draft: Draft, node: DraftNode | 
         _citus(walk)
         _misplaced(walk)
         _server(walk)
+        if is_complete:
+            _old_rewind(walk)
         watchdog(walk)
         check_wiring(walk, node, is_complete=is_complete)
     for name in walk.mapping("tags"):
@@ -188,7 +193,7 @@ def scope(walk: Walk) -> None:
 
 
 def _node(walk: Walk) -> DraftNode:
-    name = walk.text("name")
+    name = walk.text("name") or local_model(walk).name.text
     name = "" if "{" in name or "$" in name else name
     host, port = host_and_port(
         walk.text("postgresql", "connect_address") or walk.text("postgresql", "listen"), 5432
@@ -227,7 +232,7 @@ def _citus(walk: Walk) -> None:
     draft.warn(at, "the lab runs only one group of this Citus cluster, as plain PostgreSQL")
     settings = walk.mapping("bootstrap", "dcs")
     if "synchronous_mode" not in settings and live_config(draft) is None:
-        take_synchronous_mode(draft, at, "quorum", settings)
+        take_synchronous_mode(draft, at, PatroniDynamicConfig.of({**settings, "synchronous_mode": "quorum"}))
         draft.assume(Fact.SYNC, "Patroni's default with Citus", at)
 
 
@@ -348,6 +353,14 @@ def _server(walk: Walk) -> None:
     local_section(walk)
 
 
+def _old_rewind(walk: Walk) -> None:
+    """Import ``use_pg_rewind`` from a file whose logins are in the old place, where they decide that setting."""
+    if (local := local_model(walk)).has_old_logins:
+        is_on = local.postgresql(PatroniDynamicConfig(local.seed))["use_pg_rewind"].value
+        key = ("patroni", "postgresql", "use_pg_rewind")
+        walk.draft.take(walk.at("postgresql", "pg_rewind"), key, is_on, precedence=Precedence.OVERRIDE + 1)
+
+
 def _version_from_paths(walk: Walk) -> None:
     """Import PostgreSQL's version from ``bin_dir``.
 
@@ -398,7 +411,7 @@ def take_tag(draft: Draft, node: DraftNode, at: At, name: str, value: JsonValue)
         draft.warn(at, f"{node.name} uses streaming replication in the lab, although it is tagged nostream")
         return
     if name in SWITCH_TAGS and name != "nostream" and str(value).lower() == "false" and value is not False:
-        warn_of_quoted_tag(draft, at, value)
+        warn_of_quoted_switch(draft, at, value)
         value = True
     elif name in SWITCH_TAGS:
         value = name != "nostream" and bool(switch(value))
@@ -417,14 +430,15 @@ def watchdog(walk: Walk) -> None:
     if walk.mapping("watchdog"):
         at, mode = walk.at("watchdog", "mode"), walk.get("watchdog", "mode")
         mode = "automatic" if mode is None else mode
-        take_watchdog(walk.draft, at, mode)
-        if str(mode).lower().startswith("auto"):
-            walk.draft.warn(
-                at,
-                "the lab enables the watchdog; if Patroni cannot open the watchdog device on your hosts, add --set "
-                "watchdog=off, and otherwise --set watchdog=on",
-                harmless=walk.draft.is_set("watchdog"),
+        if parse_watchdog_mode(mode) == "automatic":
+            walk.draft.take(at, ("watchdog",), value=False)
+            text = (
+                "the watchdog is optional, so the lab has none; if your hosts have one, add --set watchdog=on"
             )
+            if not walk.draft.is_set("watchdog"):
+                walk.draft.warn(at, text, harmless=True)
+        else:
+            take_watchdog(walk.draft, at, mode)
         path = ("watchdog", "safety_margin")
         if _guards(mode) and (margin := parse_int(walk.get(*path))) not in (None, WATCHDOG_MARGIN_S):
             walk.draft.take(walk.at(*path), ("patroni", *path), margin)

@@ -129,6 +129,7 @@ def _node(settings: Settings, host: str, at: At) -> None:
     number = settings.get("pg_seq")
     name = f"{variables['pg_cluster'].value}-{number.value}" if number else ""
     node = draft.node(name, host, 5432, at)
+    draft.server_list = at
     draft.expect_unique(at, f"the node name {node.name}")
     if variables["pg_role"].value == "primary":
         if any(other.role == "primary" and other is not node for other in draft.nodes):

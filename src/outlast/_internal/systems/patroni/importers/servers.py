@@ -7,16 +7,24 @@ Source: Patroni's config.py and postgresql/config.py.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Collection, Mapping
 from typing import Final
 
-from patroni.utils import parse_bool
 from pydantic import JsonValue
 
 from outlast._internal.base.config.formats.base import Path
 from outlast._internal.base.config.importers.base import At, shown
+from outlast._internal.deployment.formats.patroni import parse_bool
+from outlast._internal.deployment.model.patroni_dynamic import (
+    DERIVED_PARAMETERS,
+    SHARED_PARAMETERS,
+    accepts_parameter,
+)
+from outlast._internal.deployment.model.patroni_local import REJOIN_SWITCHES
 from outlast._internal.postgres.servers.access import REPLICATOR
-from outlast._internal.systems.patroni.umask import kept_umask
+from outlast._internal.systems.patroni.importers.documents import (
+    local_model,
+)
 from outlast._internal.translate.conf_file import included, read_conf
 from outlast._internal.translate.draft import Draft
 from outlast._internal.translate.evidence import Fact, Precedence
@@ -51,11 +59,7 @@ _POSTGRESQL: Final[Mapping[str, str]] = {
     ),
     "pg_ident": "the lab does not use user name maps",
 }
-_SWITCHES: Final = (
-    *("use_pg_rewind", "use_slots", "remove_data_directory_on_rewind_failure"),
-    "remove_data_directory_on_diverged_timelines",
-)
-_Rule = tuple[object, Callable[[JsonValue], bool], int]
+_SWITCHES: Final = (*REJOIN_SWITCHES, "use_slots")
 _OVERRIDDEN: Final = "overridden by the node's local configuration"
 
 
@@ -105,20 +109,7 @@ def _is_from_dcs(draft: Draft, at: At) -> bool:
 
 
 def _is_dcs_only(name: str) -> bool:
-    return _dcs_only_rule(name) is not None
-
-
-def _dcs_only_rule(name: str) -> _Rule | None:
-    """Return Patroni's rule for a parameter that a node's own ``parameters`` cannot set, or None for others.
-
-    The rule holds the default, the validator and the first PostgreSQL version that has the parameter.
-    """
-    # Import Patroni only here, because detecting a file's format does not need it.
-    with kept_umask():
-        from patroni.postgresql.config import ConfigHandler
-
-    rule: _Rule | None = ConfigHandler.CMDLINE_OPTIONS.get(name)
-    return rule
+    return name.lower() in (*SHARED_PARAMETERS, *DERIVED_PARAMETERS)
 
 
 def _options(walk: Walk, path: Path, precedence: int) -> None:
@@ -196,15 +187,16 @@ def _parameters(walk: Walk, path: Path, precedence: int, overridden: Collection[
     draft, kept = walk.draft, {}
     parameters = walk.mapping(*path)
     walk.get(*path)
-    for name, value in parameters.items():
+    for name, stated in parameters.items():
+        value = shown(stated) if isinstance(stated, bool) else stated
         at = walk.at(*path, name)
         if name.lower() in overridden:
             draft.leave_out(at, _OVERRIDDEN, harmless=True)
         elif name.lower() == STANDBY_NAMES:
-            _standby_names(draft, at, value, is_local=precedence == Precedence.OVERRIDE)
+            _standby_names(draft, at, stated, is_local=precedence == Precedence.OVERRIDE)
         elif name in _DURABILITY and is_template(value):
             draft.warn(at, f"{shown(value)} is an unfilled template; the lab runs with {name} enabled")
-        elif (rule := _dcs_only_rule(name)) is None or name in ("listen_addresses", "port", "cluster_name"):
+        elif name.lower() not in SHARED_PARAMETERS:
             kept[name] = value
         elif precedence == Precedence.OVERRIDE:
             draft.leave_out(
@@ -212,12 +204,10 @@ def _parameters(walk: Walk, path: Path, precedence: int, overridden: Collection[
                 "Patroni ignores this parameter in a node's local configuration and reads it only from the DCS",
                 harmless=True,
             )
-        elif is_template(value) or rule[1](value):
+        elif is_template(value) or accepts_parameter(name.lower(), value):
             kept[name] = value
         else:
-            draft.leave_out(
-                at, f"Patroni rejects {shown(value)} and uses its default, {rule[0]}", harmless=True
-            )
+            draft.leave_out(at, f"Patroni rejects {shown(value)} and uses its default", harmless=True)
     if "wal_keep_size" in kept and kept.pop("wal_keep_segments", None) is not None:
         draft.leave_out(
             walk.at(*path, "wal_keep_segments"), "Patroni uses wal_keep_size instead", harmless=True
@@ -286,9 +276,9 @@ def _warn_if_nodes_differ(walk: Walk) -> None:
 def hba(walk: Walk, *path: str) -> None:
     """Import the pg_hba rules at ``path``."""
     lines = walk.items(*path)
-    name = walk.get_unseen("postgresql", "authentication", "replication", "username")
+    name = local_model(walk).login("replication")["username"].text if lines else ""
     take_hba(
         walk.draft,
         [(walk.at(*path, index), str(line)) for index, line in enumerate(lines)],
-        str(name or REPLICATOR),
+        name or REPLICATOR,
     )

@@ -8,6 +8,9 @@ from typing import Final
 
 from outlast._internal.base.config.document import Document
 from outlast._internal.base.config.importers.base import Source
+from outlast._internal.systems.patroni.importers.documents import (
+    yaml_document,
+)
 from outlast._internal.systems.patroni.importers.dynamic import KEYS, defaults, dynamic
 from outlast._internal.systems.patroni.importers.servers import LIVE_CLAIM, live_config
 from outlast._internal.systems.patroni.importers.wiring import record_rules
@@ -36,7 +39,7 @@ class ShowConfigImporter:
 
     def read(self, source: Source, draft: Draft) -> None:
         """Import the file as the cluster's live dynamic configuration."""
-        read_live_config(source.yaml(), source.file, draft)
+        read_live_config(yaml_document(source, draft, "patronictl"), source.file, draft)
 
 
 def is_dynamic_config(keys: Collection[str]) -> bool:

@@ -2,28 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Final
-
 from outlast._internal.base.config.importers.base import At
-from outlast._internal.deployment.formats.addresses import LOOPBACK, host_and_port
-from outlast._internal.deployment.formats.values import words_of
+from outlast._internal.deployment.formats.addresses import LOOPBACK
+from outlast._internal.deployment.formats.patroni import DCS_SECTIONS
+from outlast._internal.deployment.model.patroni_local import DcsEndpoint
+from outlast._internal.systems.patroni.importers.documents import (
+    local_model,
+)
 from outlast._internal.systems.patroni.importers.servers import is_template
 from outlast._internal.translate.draft import Draft, DraftNode
 from outlast._internal.translate.walk import Walk
-
-_MEMBER_KEYS: Final = {
-    "consul": ("host", "url"),
-    "etcd": ("proxy", "url", "hosts", "host"),
-    "etcd3": ("proxy", "url", "hosts", "host"),
-    "exhibitor": ("hosts",),
-    "kubernetes": (),
-    "raft": ("self_addr", "partner_addrs"),
-    "zookeeper": ("hosts",),
-}
-"""For each kind of DCS, the keys in patroni.yml that give the addresses of its servers.
-
-If a file configures several kinds, Patroni uses the one that comes first here.
-"""
 
 
 def store(walk: Walk, node: DraftNode | None = None) -> None:
@@ -34,21 +22,20 @@ def store(walk: Walk, node: DraftNode | None = None) -> None:
             DCS member is taken to run on that node's host, unless the node itself is on localhost.
     """
     draft = walk.draft
-    kinds = [kind for kind in _MEMBER_KEYS if walk.get_unseen(kind) is not None]
+    kinds = [kind for kind in DCS_SECTIONS if walk.get_unseen(kind) is not None]
     for other in kinds[1:]:
         walk.leave_out(f"Patroni uses only one DCS, in this case {kinds[0]}", other, harmless=True)
     if not kinds:
         return
     kind = kinds[0]
     settings = walk.mapping(kind)
-    keys = [key for key in _MEMBER_KEYS[kind] if settings.get(key)]
-    for key in keys if kind == "raft" else keys[:1]:
-        _members(walk, kind, key, node)
+    if endpoints := [endpoint for endpoint in local_model(walk).dcs_endpoints if endpoint.at.value]:
+        _members(walk, kind, endpoints, node)
     if kind == "etcd":
         draft.change(walk.at(kind), "in the lab, Patroni uses the etcd v3 API (etcd3)")
     elif kind != "etcd3":
         warn_replaced_store(draft, walk.at(kind), kind)
-    if kind.startswith("etcd") and ("proxy" in keys or settings.get("srv")):
+    if kind.startswith("etcd") and (settings.get("proxy") or settings.get("srv")):
         draft.warn(
             walk.at(kind),
             "the file does not list the etcd members; set their number with --set dcs=N",
@@ -75,9 +62,10 @@ def warn_replaced_store(draft: Draft, at: At, kind: str) -> None:
     )
 
 
-def _members(walk: Walk, kind: str, key: str, node: DraftNode | None) -> None:
-    draft, at, words = walk.draft, walk.at(kind, key), list(words_of(walk.get(kind, key)))
-    if len(words) == 1 and is_template(words[0]) and key == "hosts":
+def _members(walk: Walk, kind: str, endpoints: list[DcsEndpoint], node: DraftNode | None) -> None:
+    path = endpoints[0].at.path
+    draft, at = walk.draft, walk.at(*path)
+    if is_template(str(walk.get(*path))) and len(endpoints) == 1 and path[-1] == "hosts":
         draft.warn(
             at,
             "the member list is an unfilled template; set the number of members with --set dcs=N",
@@ -86,13 +74,15 @@ def _members(walk: Walk, kind: str, key: str, node: DraftNode | None) -> None:
         )
         return
     if kind != "raft":
-        draft.expect_same(at, ("dcs",), str(sorted(host_and_port(word, 2379) for word in words)))
-    if any(word.startswith("https:") for word in words):
+        draft.expect_same(
+            at, ("dcs",), str(sorted(f"{endpoint.host}:{endpoint.port}" for endpoint in endpoints))
+        )
+    if endpoints[0].scheme == "https" or "https:" in endpoints[0].at.text:
         draft.differ(at, "Patroni connects to the DCS over TLS", "the lab does not use your certificates")
     has_own_host = node is not None and not any(host.startswith("localhost:") for host in node.hosts)
-    for word in words:
-        host, port = host_and_port(word, 2379)
-        if host in LOOPBACK and node is not None and has_own_host and len(words) == 1:
+    for endpoint in endpoints:
+        host, port = endpoint.host, endpoint.port or 2379
+        if host in LOOPBACK and node is not None and has_own_host and len(endpoints) == 1:
             host = node.address or node.name  # each node talks to the member on its own host
         draft.dcs.setdefault(f"{'localhost' if host in LOOPBACK else host}:{port}", at)
     draft.accept(at, f"dcs: {len(draft.dcs)} (etcd members found so far)", key=("dcs",))

@@ -12,12 +12,16 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from patroni.utils import parse_bool
-
 from outlast._internal.base.config.importers.base import shown
 from outlast._internal.deployment.formats.addresses import WILDCARDS, host_and_port, machine_of
 from outlast._internal.deployment.formats.hba import REPLICATION
+from outlast._internal.deployment.formats.patroni import parse_bool
 from outlast._internal.deployment.formats.values import words_of
+from outlast._internal.deployment.model.patroni import user_name
+from outlast._internal.deployment.model.patroni_local import ROLES
+from outlast._internal.systems.patroni.importers.documents import (
+    local_model,
+)
 from outlast._internal.systems.patroni.importers.servers import is_template, live_config
 from outlast._internal.translate.draft import DraftNode
 from outlast._internal.translate.harmless import is_volatile
@@ -30,7 +34,7 @@ _SHARED: Final = (
     ("scope",),
     ("namespace",),
     ("restapi", "authentication"),
-    *(("postgresql", "authentication", role) for role in ("superuser", "replication", "rewind")),
+    *(("postgresql", "authentication", role) for role in ROLES),
 )
 """The settings that must match on all nodes, so that the nodes can find and log in to each other."""
 _INITDB_RULES: Final = ("local all,replication all trust", "host all,replication all 127.0.0.1/32 trust")
@@ -119,9 +123,9 @@ def record_rules(walk: Walk, path: tuple[str, ...], node: str | None) -> None:
 
 
 def _record_logins(walk: Walk, node: str, *, is_complete: bool) -> None:
-    def user(role: str) -> str | None:
-        name = walk.get_unseen("postgresql", "authentication", role, "username")
-        return str(name) if name and not is_template(name) else None
+    local = local_model(walk)
+    users = {role: user_name(local.login(role)) or None for role in ROLES}
+    with_password = [role for role in ROLES if local.login(role)["password"].text]
 
     def origin(switch: str) -> LoginOrigin:
         if parse_bool(walk.get_unseen("postgresql", switch)):
@@ -129,16 +133,11 @@ def _record_logins(walk: Walk, node: str, *, is_complete: bool) -> None:
         hosts = words_of(host_and_port(str(walk.get_unseen("postgresql", "listen") or "*"))[0])
         return "loopback" if {"*", "localhost", "0.0.0.0", "127.0.0.1", "::"} & set(hosts) else "own address"
 
-    roles = ("superuser", "replication", "rewind")
-    with_password = [
-        role for role in roles if walk.get_unseen("postgresql", "authentication", role, "password")
-    ]
-
     def need(purpose: str, database: str, role: str, local_switch: str = "") -> None:
         # A missing password counts only if another role has one. A file without any password may be redacted, or
         # get its passwords from the environment.
-        lacks_password = is_complete and user(role) and with_password and role not in with_password
-        login = NeededLogin(purpose, database, user(role), has_password=not lacks_password)
+        lacks_password = is_complete and users[role] and with_password and role not in with_password
+        login = NeededLogin(purpose, database, users[role], has_password=not lacks_password)
         walk.draft.logins.append(
             replace(login, origin=origin(local_switch), node=node) if local_switch else login
         )
@@ -148,4 +147,4 @@ def _record_logins(walk: Walk, node: str, *, is_complete: bool) -> None:
     need("Patroni's own connection", database, "superuser", "use_unix_socket")
     need("Patroni's timeline check", REPLICATION, "replication", "use_unix_socket_repl")
     if walk.draft.settings.get(("patroni", "postgresql", "use_pg_rewind"), [False])[0]:
-        need("pg_rewind", database, "rewind" if user("rewind") else "superuser")
+        need("pg_rewind", database, "rewind" if users["rewind"] else "superuser")
