@@ -15,6 +15,7 @@ from typing import Final
 
 from benchmarks.case import Case
 from benchmarks.commands import median, ours
+from benchmarks.review_growth import growth_cases
 
 ROUNDS: Final = 5
 UNRELATED_FILES: Final = 10_000
@@ -44,7 +45,7 @@ def cases(rounds: int = ROUNDS) -> list[Case]:
             change(Path(directory))
             cost = median(ours("assess", directory, "--review-only"), os.environ, rounds)
         measured.append(Case(name, cost.wall_s, "s", peer.wall_s, "patronictl --help"))
-    return measured
+    return [*measured, *growth_cases(min(rounds, 2))]
 
 
 def _add_unrelated_files(repository: Path) -> None:

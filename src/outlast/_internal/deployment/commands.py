@@ -6,10 +6,10 @@ import getopt
 import re
 import shlex
 from collections.abc import Iterator
-from functools import lru_cache
 from itertools import groupby, takewhile
 from typing import Final, NamedTuple
 
+from outlast._internal.base.config.formats.cache import parsed_once
 from outlast._internal.deployment.formats.conf import is_conf, parse_conf
 
 _SETTING: Final = re.compile(
@@ -55,7 +55,7 @@ class ProgramCall(NamedTuple):
     is_wrapped: bool
 
 
-@lru_cache(maxsize=256)
+@parsed_once
 def code_of(text: str) -> str:
     """Return a text without its comments. Lines keep their numbers."""
     return re.sub(r"(?m)^[ \t]*[#;!].*|[ \t]#.*|\r", "", text)

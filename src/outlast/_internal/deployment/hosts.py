@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import fnmatch
 import hashlib
-import re
 from dataclasses import dataclass, field, fields
-from functools import lru_cache
 from ipaddress import IPv4Interface
 from posixpath import basename
 from typing import Final
 
-from outlast._internal.base.config.formats.text import decode
+from outlast._internal.base.config.formats.cache import parsed_once
+from outlast._internal.base.config.formats.text import decode_leniently
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import LabDifference
@@ -75,20 +74,14 @@ class HostFile:
         return _text(self.content)
 
 
-@lru_cache(maxsize=256)
+@parsed_once
 def _text(content: bytes) -> str:
     if b"\n" not in content or detect_encoding(content) != "utf-8-sig":
         return _decoded(content)
     return content.decode("utf-8-sig", errors="replace")
 
 
-@lru_cache(maxsize=256)
-def _decoded(content: bytes) -> str:
-    try:
-        return decode(content, file="")
-    # Decode leniently, because the file's program may accept a value in a legacy code page.
-    except ConfigError:
-        return re.sub(r"\r\r?\n|\r", "\n", content.decode(detect_encoding(content), errors="replace"))
+_decoded: Final = parsed_once(decode_leniently)
 
 
 @dataclass(slots=True)

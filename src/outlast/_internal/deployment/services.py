@@ -256,7 +256,7 @@ def configured_services(host: StackHost, without: Collection[str] = ()) -> list[
     return [replace(service, host=host) for service in services]
 
 
-@lru_cache(maxsize=64)
+@lru_cache(maxsize=1024)
 def _read_services(
     hostname: str, contents: tuple[tuple[str, bytes], ...], without: frozenset[str]
 ) -> tuple[HostService, ...]:

@@ -7,10 +7,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from outlast._internal.base.config.formats.cache import parsed_once
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.results.history.review import ReviewItem
 
@@ -33,15 +34,18 @@ class IgnoreComment:
         return (item.rule, item.file) == (self.rule, self.file) and self.target in (None, item.line)
 
 
-def ignore_comments(source: Source) -> Iterator[IgnoreComment]:
-    """Yield an entry for each rule named in a file's ignore comments. A comment without a name yields the rule ""."""
+@parsed_once
+def ignore_comments(source: Source) -> Sequence[IgnoreComment]:
+    """Return an entry for each rule named in a file's ignore comments. A comment without a name gives the rule ""."""
     lines = source.text.split("\n") if "outlast:" in source.text else []
+    comments = []
     for index, line in enumerate(lines):
         if comment := _COMMENT.search(line):
             code = (number + 1 for number in range(index, len(lines)) if _has_code(lines[number]))
             target = None if comment[1] else next(code, index + 1)
             for rule in comment[2].split(","):
-                yield IgnoreComment(rule.strip(), source.file, index + 1, target)
+                comments.append(IgnoreComment(rule.strip(), source.file, index + 1, target))
+    return comments
 
 
 def _has_code(line: str) -> bool:

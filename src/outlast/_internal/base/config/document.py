@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import datetime as dt
 import math
+import os
 import re
-import stat
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
 from importlib import import_module
@@ -23,6 +23,7 @@ from outlast._internal.base.config.formats.syntax_errors import syntax_error
 from outlast._internal.base.config.formats.templates import placeholder_in, placeholder_on_line, unfilled
 from outlast._internal.base.config.formats.text import NOT_UTF8, UNDECODED, decode
 from outlast._internal.base.config.snapshot import ACTIVE_SNAPSHOT
+from outlast._internal.base.config.user_files import read_bounded
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.secrets import cut_at_secret, redacted_value, secrets_in, without
 from outlast._internal.base.text_encoding import SAVE_AS_UTF8
@@ -180,19 +181,16 @@ def parse_value(text: str, *, place: str) -> JsonValue:
 def read_text(path: FilePath) -> str:
     """Return the text of a small file. Raises ConfigError if it is unreadable, too large or not text."""
     file, snapshot = str(path), ACTIVE_SNAPSHOT.get()
+    if "\0" in file:
+        raise ConfigError("cannot read the file: its path has a null byte", file=repr(file))
+    if snapshot is not None and (known := snapshot.content(file)) is not None:
+        return decode(known, file=file)
+    if os.path.isdir(file):  # noqa: PTH112 - pathlib raises without permission
+        raise ConfigError("the path is a directory", file=file, hint="specify a text file")
     try:
-        if snapshot is not None and (known := snapshot.content(file)) is not None:
-            return decode(known, file=file)
-        if not stat.S_ISREG(path.stat().st_mode):  # a FIFO would block, a device may never end
-            kind = "a directory" if path.is_dir() else "not a regular file"
-            raise ConfigError(f"the path is {kind}", file=file, hint="specify a text file")
-        with path.open("rb") as opened:
-            content = opened.read(BYTES_MAX + 1)
-    except (OSError, ValueError) as error:  # ValueError: a NUL in the path
-        reason = error.strerror if isinstance(error, OSError) and error.strerror else str(error)
-        raise ConfigError(
-            f"cannot read the file: {reason}", file=repr(file) if "\0" in file else file
-        ) from error
+        content = read_bounded(file, BYTES_MAX)
+    except ConfigError as error:
+        raise ConfigError(f"cannot read the file: {error.reason}", file=file) from None
     if len(content) > BYTES_MAX:
         raise ConfigError(f"the file is larger than {BYTES_MAX // 1024} KiB", file=file)
     if snapshot is not None:

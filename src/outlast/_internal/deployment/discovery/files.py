@@ -7,17 +7,17 @@ from __future__ import annotations
 
 import os
 import re
-import stat
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from pathlib import Path
 from typing import Final
 
 from outlast._internal.base.config.document import BYTES_MAX
 from outlast._internal.base.config.formats.text import decode
 from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.config.user_files import HEAD_BYTES, read_bounded
+from outlast._internal.base.config.user_files import LINKED_DIRECTORY as LINKED_DIRECTORY
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.discovery import file_names
@@ -27,10 +27,7 @@ from outlast._internal.deployment.hosts import HostFile
 
 RECOGNISED_MAX: Final = 2000
 TOO_LARGE: Final = f"it is larger than {BYTES_MAX >> 10} KiB, the limit for a configuration file"
-OUTSIDE: Final = "this link points out of the directory"
-LINKED_DIRECTORY: Final = "this link points to a directory"
 ENCRYPTED: Final = "it is encrypted with Ansible Vault"
-_HEAD_BYTES: Final = 4096
 _VARIABLE_DIRECTORIES: Final = frozenset({"group_vars", "host_vars"})
 _MANAGED: Final = r"(patroni|etcd|consul|repmgr|pgpool|haproxy|pgbouncer|keepalived|postgresql|pg_hba|sysctl)"
 _CHANGES_CLUSTER: Final = re.compile(
@@ -199,22 +196,15 @@ def _content(listed: ListedFile, *, is_script: bool) -> bytes | None:
 
     At most ``BYTES_MAX`` + 1 bytes are read, so that the caller can detect an oversized file.
     """
-    if not listed.is_regular and (reason := unreadable_reason(Path(listed.path), Path(listed.root or "/"))):
-        raise ConfigError(reason)
-    try:
-        with open(listed.path, "rb", buffering=0) as opened:  # noqa: PTH123 - pathlib is slower
-            content = opened.read(_HEAD_BYTES)
-            is_script = is_script or content.startswith(b"#!")
-            if not is_script and not _may_be_recognised(listed, content):
-                return None
-            content += opened.read(BYTES_MAX + 1 - len(content))
-    except OSError as error:
-        raise ConfigError(str(error.strerror).lower()) from None
-    if is_script and (
-        len(content) > BYTES_MAX or not any(map(content.lower().__contains__, _SCRIPT_KEYWORDS))
-    ):
-        return None
-    return content
+
+    def is_wanted(head: bytes) -> bool:
+        return is_script or head.startswith(b"#!") or _may_be_recognised(listed, head)
+
+    content = read_bounded(listed.path, BYTES_MAX, listed.boundary, is_wanted)
+    if is_script or content.startswith(b"#!"):
+        is_relevant = len(content) <= BYTES_MAX and any(map(content.lower().__contains__, _SCRIPT_KEYWORDS))
+        return content if is_relevant else None
+    return content if is_wanted(content[:HEAD_BYTES]) else None
 
 
 def _may_be_recognised(listed: ListedFile, head: bytes) -> bool:
@@ -222,7 +212,7 @@ def _may_be_recognised(listed: ListedFile, head: bytes) -> bool:
         return True
     if b"\0" in head:  # it may be UTF-16
         return file_names.is_configuration_name(listed.name)
-    has_only_comments = len(head) == _HEAD_BYTES and not re.search(rb"(?m)^[ \t]*[^#;\s]", head)
+    has_only_comments = len(head) == HEAD_BYTES and not re.search(rb"(?m)^[ \t]*[^#;\s]", head)
     return has_only_comments or has_keyword(listed.name, head)
 
 
@@ -247,33 +237,12 @@ def content_problem(content: bytes) -> str:
     return ""
 
 
-def unreadable_reason(path: Path, root: Path) -> str:
-    """Return why ``path`` must not be opened, or "" if it is a regular file inside ``root``.
-
-    Special files are refused because opening a FIFO would block.
-    """
-    if not Path(os.path.realpath(path)).is_relative_to(root.resolve()):
-        return OUTSIDE
-    try:
-        mode = path.stat().st_mode
-    except FileNotFoundError:
-        return "this link points to nothing"
-    except OSError as error:
-        return str(error.strerror).lower()
-    if stat.S_ISDIR(mode):
-        return LINKED_DIRECTORY if path.is_symlink() else "this directory cannot be listed"
-    return "" if stat.S_ISREG(mode) else "this is not a regular file"
-
-
 def read_whole(listed: ListedFile) -> FoundFile:
     """Read a file even if its first bytes look irrelevant. If reading fails, the result's ``problem`` is set."""
-    if reason := unreadable_reason(Path(listed.path), Path(listed.root or "/")):
-        return FoundFile(listed, problem=reason)
     try:
-        with Path(listed.path).open("rb") as opened:
-            return _decoded(listed, opened.read(BYTES_MAX + 1))
-    except OSError as error:
-        return FoundFile(listed, problem=str(error.strerror).lower())
+        return _decoded(listed, read_bounded(listed.path, BYTES_MAX, listed.boundary))
+    except ConfigError as error:
+        return FoundFile(listed, problem=error.reason)
 
 
 def as_companion(listed: ListedFile) -> FoundFile:

@@ -9,6 +9,7 @@ import json
 import re
 from typing import Final
 
+from outlast._internal.base.config.formats.cache import parsed_once
 from outlast._internal.base.config.formats.templates import placeholder_in
 from outlast._internal.deployment.discovery.file_names import kind_by_name
 
@@ -104,6 +105,7 @@ def has_keyword(name: str, head: bytes) -> bool:
     return any(map(head.__contains__, _KEYWORDS[name.endswith((".yml", ".yaml", ".json"))]))
 
 
+@parsed_once
 def kind_of(path: str, code: str) -> str:
     """Return the format of a file, or "" for any other file.
 
@@ -114,6 +116,9 @@ def kind_of(path: str, code: str) -> str:
         code: The file's text without comments.
     """
     name = path.rpartition("/")[2].lower()
+    code = code.replace(
+        "\u00a0", " "
+    )  # A file with no-break spaces must be recognised, so that they are reported.
     keys = top_keys(code)
     if kind := _kind_by_keys(name, keys, code):
         return kind
@@ -197,6 +202,7 @@ def _runs_program(name: str, code: str) -> bool:
     return bool(is_named or re.search(rf"(?m)^[ \t]*ExecStart *=(.*[/'\"]|\W*){_PROGRAM}(?![\w/.-])", code))
 
 
+@parsed_once
 def is_unrendered(kind: str, code: str) -> bool:
     """Return whether a file has placeholders that its program does not fill in itself."""
     return kind != "compose" and placeholder_in(re.sub(r"\{\{ *Get.*", "", code)) is not None

@@ -4,7 +4,7 @@ A directory of hosts has a ``hosts`` file and one subdirectory for each host.
 """
 
 # Paths are strings here, because pathlib is several times slower on a large repository.
-# ruff: noqa: PTH100, PTH112, PTH113, PTH118, PTH120, PTH123
+# ruff: noqa: PTH100, PTH112, PTH113, PTH118, PTH120
 from __future__ import annotations
 
 import os
@@ -15,6 +15,8 @@ from functools import cached_property
 from pathlib import Path
 from typing import Final
 
+from outlast._internal.base.config.formats.text import decode_leniently
+from outlast._internal.base.config.user_files import read_bounded
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.discovery.file_names import is_spare_directory
 
@@ -50,6 +52,11 @@ class ListedFile:
     def name(self) -> str:
         """The file's name without the directory."""
         return self.parts[-1]
+
+    @property
+    def boundary(self) -> str:
+        """The directory that the file must not lead out of, or "" if it is not a link or the user named it."""
+        return "" if self.is_regular else self.root
 
     @cached_property
     def absolute_path(self) -> str:
@@ -133,7 +140,7 @@ def _walk(listing: FileListing, root: str, root_parts: tuple[str, ...]) -> None:
                 files.append(ListedFile(path, (*parts, name), root, entry.is_file(follow_symlinks=False)))
             # Skip the subdirectories of a data directory, because the main configuration files are at its top level.
             elif "PG_VERSION" not in entries:
-                is_host = holds_hosts and (name in _hosts_words(directory) or os.path.isdir(f"{path}/etc"))
+                is_host = holds_hosts and (os.path.isdir(f"{path}/etc") or name in _hosts_words(directory))
                 waiting.append((path, (*parts, name), is_on_host or is_host))
 
 
@@ -167,7 +174,6 @@ def _hosts_words(directory: str) -> list[str]:
 
 def _hosts_text(directory: str) -> str:
     try:
-        with open(os.path.join(directory, "hosts"), errors="replace") as file:
-            return file.read(_HOSTS_BYTES_MAX)
-    except OSError:  # The error is reported later, when the directory is loaded.
+        return decode_leniently(read_bounded(os.path.join(directory, "hosts"), _HOSTS_BYTES_MAX))
+    except ConfigError:  # The error is reported later, when the directory is loaded.
         return ""

@@ -10,13 +10,14 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Callable, Collection, Iterator
-from dataclasses import dataclass
-from functools import lru_cache
+from dataclasses import dataclass, replace
 from typing import Final
 
+from outlast._internal.base.config.formats.base import INCLUDED_MAX as INCLUDED_MAX
+from outlast._internal.base.config.formats.base import INCLUDES_ITSELF
+from outlast._internal.base.config.formats.cache import parsed_once
+
 INCLUDES: Final = ("include", "include_if_exists", "include_dir")
-INCLUDED_MAX: Final = 100
-"""The most included files that are read for one file, directly or indirectly."""
 
 _BLANKS: Final = " \t\r"
 _LETTER: Final = r"(?:[A-Za-z_]|[^\x00-\x7f])"
@@ -67,11 +68,21 @@ class ConfLine:
         return self.key.lower()
 
 
-@lru_cache(maxsize=128)
+@parsed_once
 def parse_conf(text: str, kind: str = "postgresql") -> tuple[ConfLine, ...]:
     """Return the lines of one file. Include directives are returned as ordinary lines, and are not followed."""
+    if kind != "pgpool":
+        return _scanned(text)
     return tuple(
-        _parse_line(number, line, kind)
+        _parse_line(line.number, line.text, kind) if _ESCAPE.search(line.text) else line
+        for line in _scanned(text)
+    )
+
+
+@parsed_once
+def _scanned(text: str) -> tuple[ConfLine, ...]:
+    return tuple(
+        _parse_line(number, line, "postgresql")
         for number, line in enumerate(text.split("\n"), start=1)
         if line.lstrip(_BLANKS)[:1] not in ("", "#")
     )
@@ -154,7 +165,8 @@ def lines_with_includes(
     """Yield each line with its file's path, in the order in which the program reads them.
 
     An include directive is replaced by the included lines. The directive itself is yielded only if it matches
-    no file.
+    no file, or with an error if it closes a loop. Beyond ``INCLUDED_MAX`` files, it is yielded as a plain
+    ``include``, like that of a missing file.
 
     Args:
         paths: All files of the host.
@@ -163,15 +175,17 @@ def lines_with_includes(
     opened: list[str] = []
 
     def walk(current: str, outer: tuple[str, ...]) -> Iterator[tuple[str, ConfLine]]:
-        if current in outer or len(opened) > INCLUDED_MAX:
-            return
         opened.append(current)
         for line in parse_conf(read(current), kind):
             others = []
             if line.name in INCLUDES and line.value:
                 others = included_paths(line.name, include_target(current, line.value), paths)
-            if not others:
-                yield current, line
+            if not {*outer, current}.isdisjoint(others):
+                yield current, replace(line, value=None, error=INCLUDES_ITSELF)
+                continue
+            if not others or len(opened) + len(others) > INCLUDED_MAX + 1:
+                yield current, replace(line, key="include") if others else line
+                continue
             for other in others:
                 yield from walk(other, (*outer, current))
 

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final
+
+from outlast._internal.base.config.formats.base import DEPTH_MAX
+from outlast._internal.base.config.formats.cache import parsed_once
 
 _TOKEN: Final = re.compile(
     r"(?P<skipped>\s+|(?:#|//)[^\n]*|/\*.*?(?:\*/|\Z))"
     r'|"(?>(?:[^"\\\n]|\\.)*)"?|<<-?(?P<tag>\w++).*?(?:^[ \t]*(?P=tag)\r?$|\Z)|[\w.+-]+|.',
     re.DOTALL | re.MULTILINE,
 )
-_DEPTH_MAX: Final = 16
-"""The maximum nesting depth. The parser stops at a block that is nested more deeply."""
 
 
 @dataclass(slots=True)
@@ -52,7 +53,8 @@ def _tokens(text: str) -> Iterator[tuple[re.Match[str], int]]:
         line += token[0].count("\n")
 
 
-def read_entries(text: str) -> list[ConsulEntry]:
+@parsed_once
+def read_entries(text: str) -> Sequence[ConsulEntry]:
     """Return the entries in file order, so a block precedes its contents. Text that does not parse is skipped."""
     entries: list[ConsulEntry] = []
     brackets = [_OpenBracket(())]
@@ -64,7 +66,7 @@ def read_entries(text: str) -> list[ConsulEntry]:
             expects_value = key is not None
             continue
         if word in ("{", "["):
-            if len(brackets) > _DEPTH_MAX:
+            if len(brackets) > DEPTH_MAX:
                 break
             brackets.append(_OpenBracket(key.path if key else inner.path, key, is_list=word == "["))
             if key:

@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import re
 import socket
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 from typing import Final, NamedTuple
 
+from outlast._internal.base.config.formats.cache import parsed_once
 from outlast._internal.base.config.importers.base import shown
 from outlast._internal.deployment.formats.conf import INCLUDES
 
@@ -189,16 +190,18 @@ def _quoted(text: str) -> str:
     return text if is_bare else '"' + text.replace('"', '""') + '"'
 
 
-def hba_lines(text: str) -> Iterator[tuple[int, str]]:
-    """Yield the number and text of each line that is neither blank nor a comment, with continuation lines joined."""
-    parts: list[str] = []
+@parsed_once
+def hba_lines(text: str) -> Sequence[tuple[int, str]]:
+    """Return the number and text of each line that is neither blank nor a comment, with continuation lines joined."""
+    lines, parts = [], list[str]()
     for number, line in enumerate([*text.split("\n"), ""], start=1):
         content = line.rstrip("\r")
         parts.append(content.removesuffix("\\"))
         if not content.endswith("\\"):  # a backslash continues even a comment
             if _TOKEN.match(whole := "".join(parts)):
-                yield number - len(parts) + 1, whole
+                lines.append((number - len(parts) + 1, whole))
             parts = []
+    return lines
 
 
 def _fields(line: str) -> list[list[_Token]]:

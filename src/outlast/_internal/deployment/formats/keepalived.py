@@ -9,16 +9,17 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 from typing import Final
 
+from outlast._internal.base.config.formats.base import INCLUDED_MAX
+from outlast._internal.base.config.formats.cache import parsed_once
 from outlast._internal.base.config.importers.base import Source
 
 _LINE_MAX: Final = 1024
 """The size of keepalived's line buffer, in characters. It also limits the expansion of a definition."""
-_FILES_MAX: Final = 100
 _PARAMETER_DEPTH_MAX: Final = 3
 _CODE: Final = re.compile(r'(?>(?:[^#!"\\]|\\.?|"(?>(?:[^"\\]|\\.?)*)"?)*)')
 _TOKEN: Final = re.compile(r'"([^"]*+)"?|([{}])|((?>(?:\$\{\w++\}|[^\s"{}])+))')
@@ -83,6 +84,20 @@ def parse_keepalived(
         paths: The files that an include can find.
         host_id: The host's name, or keepalived's ``--config-id``, with which ``@`` conditions are compared.
     """
+    main = read(path)
+    if any(_INCLUDE.search(line) for _, line in _code_lines(main.text)):
+        return _assembled(path, paths, read, host_id)
+    return _without_includes(path, main, host_id)
+
+
+@parsed_once
+def _without_includes(path: str, source: Source, host_id: str) -> KeepalivedFile:
+    return _assembled(path, (), lambda _: source, host_id)
+
+
+def _assembled(
+    path: str, paths: Collection[str], read: Callable[[str], Source], host_id: str
+) -> KeepalivedFile:
     parser = _KeepalivedParser(paths, read, host_id, [KeepalivedStatement((), read(path).file, 1)])
     parser.add_file(path)
     # If no condition names this host, keepalived may know the host by another name. It is then unknown which
@@ -144,7 +159,7 @@ class _KeepalivedParser:
         if not found:
             self.open_blocks[-1].is_complete = False
         for path in found:
-            if path in self.open_paths or len(self.read_paths) >= _FILES_MAX:
+            if path in self.open_paths or len(self.read_paths) > INCLUDED_MAX:
                 self.open_blocks[-1].is_complete = False
             else:
                 self.add_file(path)
@@ -180,15 +195,17 @@ class _KeepalivedParser:
         self.open_blocks.append(siblings[-1])
 
 
-def _code_lines(text: str) -> Iterator[tuple[int, str]]:
-    """Yield the numbered lines without comments. A multi-line definition yields only its first line."""
-    is_continued = False
+@parsed_once
+def _code_lines(text: str) -> Sequence[tuple[int, str]]:
+    """Return the numbered lines without comments. A multi-line definition gives only its first line."""
+    lines, is_continued = [], False
     for number, written in enumerate(text.split("\n"), start=1):
         line = _without_comment(written).strip()
         if line and not is_continued:
-            yield number, line
+            lines.append((number, line))
         if line or not written:  # a comment does not end a definition, but an empty line does
             is_continued = written.rstrip("\r").endswith("\\") and (is_continued or "$" in line)
+    return lines
 
 
 def _without_comment(line: str) -> str:

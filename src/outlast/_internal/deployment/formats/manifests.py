@@ -16,10 +16,13 @@ from typing import Any, Final
 import yaml  # type: ignore[import-untyped]  # comes with Patroni
 from pydantic import JsonValue
 
-from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.formats.base import Path, ReadError, ReadLimitError
+from outlast._internal.base.config.formats.cache import parsed_once
+from outlast._internal.base.config.formats.syntax_errors import syntax_error
+from outlast._internal.base.config.formats.yaml_events import bounded_events
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.base.errors import ConfigError
-from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.formats.errors import NotEditableError, YamlLimitError
 from outlast._internal.deployment.formats.yaml_editing import with_values
 
 MANIFEST_BYTES_MAX: Final = 64 << 20
@@ -43,12 +46,11 @@ _FRACTION: Final = re.compile(r"[-+]?([0-9]{1,30}\.[0-9]*|\.[0-9]+)([eE][-+]?[0-
 
 @dataclass(frozen=True, slots=True)
 class _Located:
-    """A parsed value with its line number and its child entries. ``size`` counts the value and all nested values."""
+    """A parsed value with its line number and its child entries."""
 
     value: Any
     line: int
     entries: Mapping[str | int, _Located] = field(default_factory=dict)
-    size: int = 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -172,24 +174,25 @@ def _resources(document: ManifestDocument, prefix: Path, located: _Located) -> I
             yield ManifestResource(document, prefix, located)
 
 
+@parsed_once
 def _parse(document: ManifestDocument) -> _Located | None:
-    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     try:
-        events = yaml.parse(_as_yaml(document.text), loader)
+        events = bounded_events(_as_yaml(document.text), _DEPTH_MAX, _VALUES_MAX)
         roots = [
-            _DocumentBuilder(document, events).build(next(events), 0)
+            _DocumentBuilder(document, events).build(next(events))
             for event in events
             if isinstance(event, yaml.DocumentStartEvent)
         ]
-    except yaml.MarkedYAMLError as error:
-        # The parser detects a missing colon or an unclosed quote only later, so report the line where the
-        # token starts.
-        starts_earlier = error.context in ("while scanning a simple key", "while scanning a quoted scalar")
-        line = document.line + (error.context_mark if starts_earlier else error.problem_mark).line
-        raise ConfigError(f"invalid YAML: {error.problem}", file=document.file, line=line) from None
-    except (yaml.YAMLError, UnicodeError):
-        reason = "invalid YAML: the document contains a control character, or is not UTF-8"
-        raise ConfigError(reason, file=document.file, line=document.line) from None
+    except ReadLimitError as error:
+        raise YamlLimitError(
+            error.message, file=document.file, line=document.line + (error.line or 1) - 1
+        ) from None
+    except ReadError as error:
+        cause = syntax_error(error, document.text, document.file)
+        line = document.line + (cause.line or 1) - 1
+        raise ConfigError(
+            f"invalid YAML: {cause.reason}", file=document.file, line=line, hint=cause.hint
+        ) from None
     return roots[0] if roots else None
 
 
@@ -209,46 +212,41 @@ class _DocumentBuilder:
         self._events = events
         self._anchors: dict[str, _Located] = {}
 
-    def build(self, event: Any, depth: int) -> _Located:
+    def build(self, event: Any) -> _Located:
         """Return the value that starts with an event."""
         line = self._document.line + event.start_mark.line
         if isinstance(event, yaml.AliasEvent):
             if event.anchor not in self._anchors:
                 raise self._error("invalid YAML: an alias has no anchor", line)
             return replace(self._anchors[event.anchor], line=line)
-        if depth > _DEPTH_MAX:
-            raise self._error(f"the document is nested more than {_DEPTH_MAX} levels deep", line)
         if isinstance(event, yaml.ScalarEvent):
             is_plain = not event.style and not (event.tag or "").endswith(":str")
             located = _Located(_plain_value(event.value) if is_plain else event.value, line)
         else:
-            located = self._collection(isinstance(event, yaml.MappingStartEvent), line, depth)
+            located = self._collection(isinstance(event, yaml.MappingStartEvent), line)
         if event.anchor:
             self._anchors[event.anchor] = located
         return located
 
-    def _collection(self, is_mapping: bool, line: int, depth: int) -> _Located:
+    def _collection(self, is_mapping: bool, line: int) -> _Located:
         entries: dict[str | int, _Located] = {}
         while not isinstance(event := next(self._events), yaml.CollectionEndEvent):
-            item = self.build(event, depth + 1)
+            item = self.build(event)
             if not is_mapping:
                 entries[len(entries)] = item
                 continue
             if isinstance(item.value, dict | list):
                 raise self._error("invalid YAML: a key is not text, as in an unrendered template", item.line)
-            value = self.build(next(self._events), depth + 1)
+            value = self.build(next(self._events))
             if item.value == "<<":
                 parents = value.entries.values() if isinstance(value.value, list) else [value]
                 for merged in parents:
                     entries = {**merged.entries, **entries}
             else:
                 key = item.value if isinstance(item.value, str) else json.dumps(item.value)
-                entries[key] = _Located(value.value, item.line, value.entries, value.size)
-        size = 1 + sum(entry.size for entry in entries.values())
-        if size > _VALUES_MAX:
-            raise self._error(f"the document has more than {_VALUES_MAX:,} values", line)
+                entries[key] = _Located(value.value, item.line, value.entries)
         values = {key: entry.value for key, entry in entries.items()}
-        return _Located(values if is_mapping else list(values.values()), line, entries, size)
+        return _Located(values if is_mapping else list(values.values()), line, entries)
 
     def _error(self, reason: str, line: int) -> ConfigError:
         return ConfigError(reason, file=self._document.file, line=line)

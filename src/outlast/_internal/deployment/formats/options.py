@@ -6,10 +6,11 @@ Source: the documentation of Go's package ``flag``, "Command line flag syntax".
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from outlast._internal.base.config.formats.cache import parsed_once
 from outlast._internal.deployment.formats.units import split
 
 _FLAG: Final = re.compile(r"--?([a-z][\w-]*)(?:=(.*))?", re.DOTALL)
@@ -47,19 +48,22 @@ class OptionStatement:
     is_bare_flag: bool = False
 
 
-def statements_in(text: str) -> Iterator[OptionStatement]:
-    """Yield the flags and variables in a unit, an environment file or a script, outside comments."""
-    line, counted = 1, 0
+@parsed_once
+def statements_in(text: str) -> Sequence[OptionStatement]:
+    """Return the flags and variables in a unit, an environment file or a script, outside comments."""
+    statements, line, counted = [], 1, 0
     for match in _STATEMENT.finditer(text):
         if key := match["variable"] or match["flag"]:
             line, counted = line + text.count("\n", counted, match.start()), match.start()
             group = next(name for name in ("double", "single", "bare") if match[name] is not None)
             if match["flag"] and match[0].rstrip() == key:
-                yield OptionStatement(key, "true", line, (match.end("flag"),) * 2, is_bare_flag=True)
-            else:
-                yield OptionStatement(
-                    key, re.sub(r"\s*\\\r?\n\s*", "", match[group]), line, match.span(group)
+                statements.append(
+                    OptionStatement(key, "true", line, (match.end("flag"),) * 2, is_bare_flag=True)
                 )
+            else:
+                value = re.sub(r"\s*\\\r?\n\s*", "", match[group])
+                statements.append(OptionStatement(key, value, line, match.span(group)))
+    return statements
 
 
 def with_statements(

@@ -8,17 +8,18 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
+from outlast._internal.base.config.formats.base import INCLUDED_MAX
+from outlast._internal.base.config.formats.cache import parsed_once
 from outlast._internal.base.config.importers.base import Source
 
 GENERAL: Final = "pgbouncer"
 """The name of the section that holds PgBouncer's general settings."""
 INCLUDE: Final = "%include"
 HEADER: Final = "[]"
-_FILES_MAX: Final = 100
 _HEADER: Final = re.compile(r"\[([^\]]*)\]\s*(.*)")
 _ENTRY: Final = re.compile(r"""(?:'([^']+)'|"([^"]+)"|([\w.*-]++))[ \t]*=[ \t]*(.*)""")
 _INCLUDE: Final = re.compile(r"%include[ \t]+(.*)")
@@ -55,11 +56,13 @@ class PgbouncerFile:
         lines: The lines in the order in which PgBouncer reads them. An include directive appears only if it
             was not followed.
         paths: The main file and those that it includes.
+        loops: The directives by which a file includes itself.
     """
 
     file: str
     lines: list[PgbouncerLine] = field(default_factory=list)
     paths: list[str] = field(default_factory=list)
+    loops: list[PgbouncerLine] = field(default_factory=list)
 
 
 @dataclass(slots=True)
@@ -74,19 +77,28 @@ class PgbouncerReader:
 
     def lines(self, source: Source) -> Iterator[PgbouncerLine]:
         """Yield a file's lines. The caller must read an included file as soon as its ``INCLUDE`` line is yielded."""
-        for number, written in enumerate(source.text.split("\n"), start=1):
-            text = written.strip()
-            if header := _HEADER.fullmatch(text):
-                self.section, text = header[1], header[2]
-                yield PgbouncerLine(self.section, HEADER, "", source.file, number)
-            if not text or text.startswith(("#", ";")):
-                continue
-            name, value = "", text
-            if include := _INCLUDE.fullmatch(text):
-                name, value = INCLUDE, include[1]
-            elif entry := _ENTRY.fullmatch(text):
-                name, value = entry[1] or entry[2] or entry[3], entry[4]
-            yield PgbouncerLine(self.section, name, value, source.file, number)
+        for number, name, value in _entries(source.text):
+            if name == HEADER:
+                self.section = value
+            yield PgbouncerLine(self.section, name, "" if name == HEADER else value, source.file, number)
+
+
+@parsed_once
+def _entries(content: str) -> Sequence[tuple[int, str, str]]:
+    """Return the number, the name and the value of each line. A header's value is the name of its section."""
+    entries = []
+    for number, written in enumerate(content.split("\n"), start=1):
+        text = written.strip()
+        if header := _HEADER.fullmatch(text):
+            entries.append((number, HEADER, header[1]))
+            text = header[2]
+        if include := _INCLUDE.fullmatch(text):
+            entries.append((number, INCLUDE, include[1]))
+        elif entry := _ENTRY.fullmatch(text):
+            entries.append((number, entry[1] or entry[2] or entry[3], entry[4]))
+        elif text and not text.startswith(("#", ";")):
+            entries.append((number, "", text))
+    return entries
 
 
 def parse_pgbouncer(path: str, read: Callable[[str], Source | None]) -> PgbouncerFile:
@@ -101,17 +113,19 @@ def parse_pgbouncer(path: str, read: Callable[[str], Source | None]) -> Pgbounce
     main = read(path) or Source("", "")
     parsed, reader = PgbouncerFile(main.file, paths=[path]), PgbouncerReader()
 
-    def add(source: Source) -> None:
+    def add(source: Source, outer: tuple[str, ...]) -> None:
         for line in reader.lines(source):
-            if line.name == INCLUDE and len(parsed.paths) < _FILES_MAX:
+            if line.name == INCLUDE and len(parsed.paths) <= INCLUDED_MAX:
                 target = posixpath.normpath(posixpath.join(posixpath.dirname(path), line.value))
-                if included := read(target):
+                if target in outer:
+                    parsed.loops.append(line)
+                elif included := read(target):
                     parsed.paths.append(target)
-                    add(included)
+                    add(included, (*outer, target))
                     continue
             parsed.lines.append(line)
 
-    add(main)
+    add(main, (path,))
     return parsed
 
 

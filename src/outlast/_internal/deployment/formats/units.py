@@ -140,7 +140,7 @@ def environment_file(written: str, path: str) -> dict[str, Directive]:
     return dict(_variables_in(written, path))
 
 
-@lru_cache(maxsize=256)
+@lru_cache(maxsize=4096)
 def _variables_in(written: str, path: str) -> Mapping[str, Directive]:
     variables = {}
     text, line, counted = _LINE_END.sub("\n", written), 1, 0
@@ -179,7 +179,7 @@ def command(line: str, variables: Mapping[str, str]) -> tuple[str, list[str]]:
     return line.removesuffix(rest), argv
 
 
-@lru_cache(maxsize=256)
+@lru_cache(maxsize=4096)
 def section_of(key: str) -> str:
     """Return the section in which a directive belongs, or "" if that is not known."""
     return next((section for section, keys in _SECTIONS.items() if keys.fullmatch(key)), "")
@@ -264,7 +264,7 @@ def load_unit(name: str, paths: Iterable[str], read: Callable[[str], str], hostn
     return unit
 
 
-@lru_cache(maxsize=256)
+@lru_cache(maxsize=4096)
 def _assignments(text: str) -> tuple[tuple[str, str, str, int], ...]:
     """Return the section, the key, the value and the first line of each assignment.
 

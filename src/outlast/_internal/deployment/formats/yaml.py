@@ -6,45 +6,53 @@ As in Patroni, ``off`` and ``no`` are false, the last duplicate key wins, and an
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections import deque
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
-from functools import lru_cache
 from typing import Any, Final
 
 import yaml  # type: ignore[import-untyped]  # comes with Patroni
 
-from outlast._internal.base.config.formats.base import TOO_LARGE, TOO_MANY, VALUES_MAX, Path, ReadError
+from outlast._internal.base.config.formats.base import (
+    TOO_LARGE,
+    Path,
+    ReadError,
+    ReadLimitError,
+)
+from outlast._internal.base.config.formats.cache import parsed_once
 from outlast._internal.base.config.formats.syntax_errors import syntax_error
+from outlast._internal.base.config.formats.yaml_events import bounded_events, read_error, yaml_events
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.errors import YamlLimitError as YamlLimitError
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
 
 _MERGE_TAG: Final = "tag:yaml.org,2002:merge"
 _INTEGER_BITS_MAX: Final = 4096
-_DEPTH_MAX: Final = 500
-"""The maximum nesting depth.
-
-Only nesting through aliases can exceed it. If the text itself is nested this deeply, PyYAML hits Python's recursion
-limit first.
-"""
-_QUOTED_WORD: Final = re.compile(r"""(?:(?<=alias)|(?<=anchor)|(?<=handle)) ['"].*""")
-"""Matches the part of a PyYAML error message that quotes the input. It is removed because it may be a password."""
 _LIBYAML_IS_LENIENT: Final = re.compile(r"""[\t?!]|["'\]}]#|[|>][-+\d]*#|.\ufeff""", re.DOTALL)
 """Text that libyaml may accept although PyYAML's own scanner, which Patroni uses, does not."""
-_FAILURES: Final = (yaml.YAMLError, ValueError, LookupError, AttributeError, TypeError, RecursionError)
+_COMMENT_LINE: Final = re.compile(r"(?m)^ *#.*")
+_FAILURES: Final = (yaml.YAMLError, ValueError, LookupError, AttributeError, TypeError)
 """The errors that loading can raise. An invalid value, such as the date 2025-13-01, raises a built-in error."""
 
 
-class YamlLimitError(ConfigError):
-    """Raised when a YAML file exceeds Outlast's limits, although the program that it configures may accept it."""
+class _EventLoader(yaml.composer.Composer, yaml.constructor.SafeConstructor, yaml.resolver.Resolver):  # type: ignore[misc]
+    """PyYAML's ``SafeLoader``, with events that were parsed already in place of its parser."""
 
+    def __init__(self, events: Iterable[Any]) -> None:
+        for base in _EventLoader.__bases__:
+            base.__init__(self)  # type: ignore[misc]
+        self._events = deque(events)
 
-class _FastLoader(yaml.composer.Composer, getattr(yaml, "CSafeLoader", object)):  # type: ignore[misc]
-    """libyaml's parser with PyYAML's composer. The composer in C would overflow the stack on deep nesting."""
+    def check_event(self, *kinds: type) -> bool:
+        return isinstance(self._events[0], kinds)
 
-    def __init__(self, text: str) -> None:
-        yaml.CSafeLoader.__init__(self, text)
-        yaml.composer.Composer.__init__(self)
+    def peek_event(self) -> Any:
+        return self._events[0]
+
+    def get_event(self) -> Any:
+        return self._events.popleft()
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +75,7 @@ class YamlFile:
         return FileSettings(self.root, dict(self.entries), host=host)
 
 
-@lru_cache(maxsize=256)
+@parsed_once
 def read_yaml(source: Source, kind: str) -> YamlFile:
     """Parse a file that holds one mapping. Raises ConfigError, or its subclass YamlLimitError.
 
@@ -75,17 +83,28 @@ def read_yaml(source: Source, kind: str) -> YamlFile:
         kind: The format, such as ``patroni`` or ``vip-manager``. Only ``patroni`` is held to PyYAML's
             stricter scanner, which rejects some tabs that other programs accept.
     """
-    root = FileSetting(kind, source.file, 1)
-    if yaml.__with_libyaml__ and not (kind == "patroni" and _LIBYAML_IS_LENIENT.search(source.text)):
-        try:
-            return _load(_FastLoader(source.text), root)
-        except _FAILURES:
-            pass  # Fall back to PyYAML's pure-Python parser, whose result is authoritative.
     try:
-        return _load(yaml.SafeLoader(source.text), root)
-    except _FAILURES as error:
-        # The cause is hidden, because PyYAML's error quotes the line, which may hold a password.
-        raise _error(error, source) from None
+        return _load(_EventLoader(_events(source.text, kind)), FileSetting(kind, source.file, 1))
+    except ReadLimitError as error:
+        raise YamlLimitError(error.message, file=source.file, line=error.line, hint=error.hint) from None
+    except ReadError as error:
+        raise syntax_error(error, source.text, source.file) from None
+    except yaml.MarkedYAMLError as error:
+        raise syntax_error(read_error(error), source.text, source.file) from None
+    except _FAILURES:
+        reason = "a value looks like a date or a number, but is not a valid one"
+        raise ConfigError(reason, file=source.file, line=1, hint="put the value in quotes") from None
+
+
+def _events(text: str, kind: str) -> Iterable[Any]:
+    """Return libyaml's events, or those of PyYAML's own scanner if the two may disagree."""
+    if kind != "patroni" or not _LIBYAML_IS_LENIENT.search(_COMMENT_LINE.sub("", text)):
+        try:
+            return yaml_events(text)
+        except ReadError as error:
+            if isinstance(error, ReadLimitError):
+                raise
+    return bounded_events(text, is_strict=True)
 
 
 def is_malformed(text: str) -> bool:
@@ -96,12 +115,25 @@ def is_malformed(text: str) -> bool:
     if not yaml.__with_libyaml__:
         return False
     try:
-        for event in yaml.parse(text, yaml.CSafeLoader):
+        for event in bounded_events(text):
             if isinstance(event, yaml.DocumentEndEvent):
                 break
-    except _FAILURES as error:
-        return isinstance(error, yaml.scanner.ScannerError | yaml.parser.ParserError)
+    except ReadError as error:
+        return not isinstance(error, ReadLimitError) and not yaml.reader.Reader.NON_PRINTABLE.search(text)
     return False
+
+
+def line_with_no_break_space(text: str) -> int | None:
+    """Return the first line on which a no-break space changes what valid YAML means, or None.
+
+    That is so at either end of an unquoted key or value, and after a colon or a dash. Prose may have them elsewhere.
+    """
+    with suppress(ReadError):
+        for event in yaml_events(text) if "\u00a0" in text else ():
+            is_plain = isinstance(event, yaml.ScalarEvent) and not event.style
+            if is_plain and re.search(r"^(-|[\w.-]+:)?\u00a0|\u00a0(#|$)", event.value):
+                return text.count("\n", 0, text.find("\u00a0", event.start_mark.index)) + 1
+    return None
 
 
 def settings_of(data: object, root: FileSetting, origins: Mapping[str, FileSetting]) -> FileSettings:
@@ -141,9 +173,7 @@ def _load(loader: Any, root: FileSetting) -> YamlFile:
     node = loader.get_single_node()
     if node is None:
         raise ConfigError("the file is empty", file=root.file, line=1)
-    repeated = [
-        FileSetting(root.kind, root.file, _line(key), (key.value,)) for key in _repeated_keys(node, root.file)
-    ]
+    repeated = [FileSetting(root.kind, root.file, _line(key), (key.value,)) for key in _repeated_keys(node)]
     data = loader.construct_document(node)  # this also resolves the merge keys in the nodes
     if not isinstance(data, dict):
         raise ConfigError("the file must be a mapping of settings", file=root.file, line=1)
@@ -151,10 +181,8 @@ def _load(loader: Any, root: FileSetting) -> YamlFile:
     waiting: list[tuple[str, Path, Any, object]] = [("", (), node, data)]
     for section, path, section_node, value in waiting:  # The list grows during the loop.
         for key, line, inner_node, inner in _children(loader, section_node, value):
-            if len(path) > _DEPTH_MAX:
-                raise YamlLimitError(f"nested more than {_DEPTH_MAX} levels deep", file=root.file, line=line)
             if isinstance(inner, int) and inner.bit_length() > _INTEGER_BITS_MAX:
-                raise YamlLimitError(TOO_LARGE, file=root.file, line=line)
+                raise ReadLimitError(TOO_LARGE, line)
             name = _name(section, str(key))
             entries[name] = FileSetting(root.kind, root.file, line, (*path, key), inner)
             waiting.append((name, (*path, key), inner_node, inner))
@@ -172,15 +200,11 @@ def _children(loader: Any, node: Any, value: object) -> Iterator[tuple[str | int
             yield index, _line(inner), inner, item
 
 
-def _repeated_keys(root: Any, file: str) -> list[Any]:
-    """Return the keys that a later duplicate overrides. Raises YamlLimitError if the aliases expand too far."""
+def _repeated_keys(root: Any) -> list[Any]:
+    """Return the keys that a later duplicate overrides."""
     replaced: dict[Any, Any] = {}
     waiting = [root]
     for node in waiting:  # The list grows during the loop.
-        if len(waiting) > 2 * VALUES_MAX:  # Each value also has a node for its key.
-            raise YamlLimitError(
-                f"the file {TOO_MANY}", file=file, hint="remove what its program does not read"
-            )
         if isinstance(node, yaml.SequenceNode):
             waiting += node.value
         elif isinstance(node, yaml.MappingNode):
@@ -195,24 +219,3 @@ def _repeated_keys(root: Any, file: str) -> list[Any]:
 
 def _line(node: Any) -> int:
     return int(node.start_mark.line) + 1
-
-
-def _error(error: Exception, source: Source) -> ConfigError:
-    if isinstance(error, RecursionError):
-        return ConfigError("the file is nested too deeply", file=source.file, line=1)
-    if isinstance(error, yaml.reader.ReaderError):
-        line = source.text.count("\n", 0, error.position) + 1
-        return ConfigError("the line contains a control character", file=source.file, line=line)
-    if not isinstance(error, yaml.MarkedYAMLError):
-        reason = "a value looks like a date or a number, but is not a valid one"
-        return ConfigError(reason, file=source.file, line=1, hint="put the value in quotes")
-    # The parser detects a missing colon or an unclosed quote only later, so report the line where the token
-    # starts.
-    starts_earlier = error.context in ("while scanning a simple key", "while scanning a quoted scalar")
-    line = (error.context_mark if starts_earlier else error.problem_mark).line + 1
-    if "tag" in f"{error.context} {error.problem}".split():
-        reason = "cannot read a value that starts with !"
-        return ConfigError(reason, file=source.file, line=line, hint="put the value in quotes")
-    is_fragment = error.problem in ("second occurrence", "but found another document")
-    reason = _QUOTED_WORD.sub("", error.context if is_fragment else error.problem)
-    return syntax_error(ReadError(reason, line), source.text, source.file)

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from typing import Final
 
+from outlast._internal.base.config.formats.cache import parsed_once
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.deployment.formats.settings import FileSetting
 
@@ -17,6 +19,11 @@ _ESCAPE: Final = re.compile(r"\\(?:\n[ \t]*|(.))")
 
 def read_properties(source: Source) -> dict[str, FileSetting]:
     """Return each key's last assignment. Keys are case-sensitive, and a ``#`` after a value is part of the value."""
+    return dict(_properties(source))
+
+
+@parsed_once
+def _properties(source: Source) -> Mapping[str, FileSetting]:
     properties: dict[str, FileSetting] = {}
     line, counted = 1, 0
     for match in _PROPERTY.finditer(source.text):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
-from pathlib import PurePath
+from posixpath import dirname
 from typing import ClassVar, Final
 
 from pydantic import JsonValue
@@ -19,6 +19,7 @@ from outlast._internal.deployment.operators.cluster import (
     SynchronousCommits,
     WalArchive,
 )
+from outlast._internal.deployment.operators.index import CLUSTER_NAME as CLUSTER_NAME
 from outlast._internal.deployment.operators.placement import NODE_KEY, PodSpread
 from outlast._internal.deployment.operators.resource import ResourceValues, UnknownValueError
 
@@ -34,7 +35,6 @@ _BARMAN_PLUGIN: Final = "barman-cloud.cloudnative-pg.io"
 _LOCAL_SERVICE: Final = re.compile(r"\w+://[\w-]+(:\d+)?")
 """Matches an endpoint with an unqualified host name, which is a Service in the cluster's own namespace."""
 _AFFINITY: Final = ("spec", "affinity")
-CLUSTER_NAME: Final = ("spec", "cluster", "name")
 _ANNOTATIONS: Final = ("metadata", "annotations")
 _SKIP_ARCHIVING: Final = (*_ANNOTATIONS, "cnpg.io/skipWalArchiving")
 _STORE_NAME: Final = ("parameters", "barmanObjectName")
@@ -91,17 +91,7 @@ class CloudNativeCluster(OperatedCluster):
 
         If several clusters have the same name, a resource belongs to the cluster whose file is closest.
         """
-        name = self.values.resource.name
-        namesakes = [other for other in self.others if other.values.resource.name == name]
-        return [
-            values
-            for values in self.beside(kind)
-            if values.resource.get(*CLUSTER_NAME) == name
-            and not any(
-                other.closeness(values) > self.closeness(values) and values in other.beside(kind)
-                for other in namesakes
-            )
-        ]
+        return [values for values in self.resources.naming[self.values] if values.resource.kind == kind]
 
     def _number(self, *path: str, default: int) -> StatedNumber:
         return StatedNumber(self.values.at(*path), self.values.integer(*path, default=default))
@@ -307,11 +297,7 @@ class CloudNativeCluster(OperatedCluster):
     @property
     def stray_backup(self) -> ResourceValues | None:
         """A ScheduledBackup in the cluster's directory that names none of the clusters in the files."""
-        names = {cluster.values.resource.name for cluster in (self, *self.others)}
-        for backup in self._in_own_directory("ScheduledBackup"):
-            if backup.place(*CLUSTER_NAME) and not any(backup.may_be(name, *CLUSTER_NAME) for name in names):
-                return backup
-        return None
+        return next(filter(self._is_beside, self.resources.stray_backups), None)
 
     @property
     def missing_store(self) -> FileSetting | None:
@@ -319,28 +305,29 @@ class CloudNativeCluster(OperatedCluster):
 
         The result is None unless the cluster's directory defines at least one ObjectStore.
         """
-        if not self._in_own_directory("ObjectStore") or "kind: ObjectStore" in self.unread_text:
+        nearby = self.resources.in_directory["ObjectStore", dirname(self.values.resource.file)]
+        if not any(map(self._is_beside, nearby)) or "kind: ObjectStore" in self.unread_text:
             return None
         if not (plugin := self._barman_plugin) or not (name := self.values.at(*plugin, *_STORE_NAME)):
             return None
-        stores = [values for values in self.resources if values.resource.kind == "ObjectStore"]
-        return None if any(store.may_be(name.text, *_OWN_NAME) for store in stores) else name
+        return None if self.resources.possibly_stating("ObjectStore", name.text, *_OWN_NAME) else name
 
-    def _in_own_directory(self, kind: str) -> list[ResourceValues]:
-        directory = PurePath(self.values.resource.file).parent
-        return [values for values in self.beside(kind) if PurePath(values.resource.file).parent == directory]
+    def _is_beside(self, values: ResourceValues) -> bool:
+        """Return whether a resource may be in the cluster's namespace, and is in its directory."""
+        own, other = self.values.resource, values.resource
+        may_share_namespace = not own.namespace or other.namespace in ("", own.namespace)
+        return may_share_namespace and dirname(own.file) == dirname(other.file)
 
     def _possible_backups(self) -> list[ResourceValues]:
         """Return the ScheduledBackups that may name this cluster.
 
         Namespaces are ignored, because a Kustomize overlay may change them.
         """
-        backups = [values for values in self.resources if values.resource.kind == "ScheduledBackup"]
         try:
             name = self.values.at(*_OWN_NAME).text
         except UnknownValueError:
-            return backups
-        return [backup for backup in backups if backup.may_be(name, *CLUSTER_NAME)]
+            return self.resources.of_kind["ScheduledBackup"]
+        return self.resources.possibly_stating("ScheduledBackup", name, *CLUSTER_NAME)
 
     @property
     def _barman_plugin(self) -> Path:
@@ -411,7 +398,7 @@ class CloudNativeCluster(OperatedCluster):
 
     def _plugin_archive(self, plugin: Path) -> WalArchive | None:
         name = self.values.at(*plugin, *_STORE_NAME).text
-        store = self.closest([store for store in self.beside("ObjectStore") if store.resource.name == name])
+        store = self.closest(self.resources.closest("ObjectStore", name, self.values))
         return self._archive(store, ("spec", "configuration"), (*plugin, *_SERVER_NAME)) if store else None
 
     def _archive(

@@ -15,6 +15,7 @@ from outlast._internal.base.config.formats.base import Path
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
 from outlast._internal.deployment.model.parameters import ServerParameters
+from outlast._internal.deployment.operators.index import ResourceIndex
 from outlast._internal.deployment.operators.placement import PodSpread
 from outlast._internal.deployment.operators.resource import ResourceValues, UnknownValueError, WrongTypeError
 
@@ -99,7 +100,7 @@ class OperatedCluster(ABC):
         unread_text: The operator documents that could not be parsed, such as templates.
         is_alone: Whether the user passed individual files and no directory. Related resources may then be in files
             that the review has not seen.
-        others: The other clusters in the files.
+        archiving_to: The clusters in the files, by the ``place`` of each of their archives.
         rto_s: The longest downtime that the user accepts, or None.
     """
 
@@ -114,12 +115,12 @@ class OperatedCluster(ABC):
     """The operator-specific advice that fills the placeholders in the rules' corrections."""
 
     values: ResourceValues
-    resources: Sequence[ResourceValues] = ()
+    resources: ResourceIndex
     sources: Mapping[str, Source] = field(default_factory=dict)
     unread_text: str = ""
     is_alone: bool = False
     name: str = ""
-    others: Sequence[OperatedCluster] = ()
+    archiving_to: Mapping[tuple[str, ...], Sequence[OperatedCluster]] = field(default_factory=dict)
     rto_s: float | None = None
 
     @staticmethod
@@ -257,16 +258,6 @@ class OperatedCluster(ABC):
         with suppress(UnknownValueError, WrongTypeError):
             is_synchronous = self.synchronous.count > 0 and not self.is_replica
         return ServerParameters(settings, has_patroni=True, manager_sets_sync=is_synchronous)
-
-    def beside(self, kind: str) -> list[ResourceValues]:
-        """Return the resources of a kind that may be in the cluster's namespace."""
-        namespace = self.values.resource.namespace
-        return [
-            values
-            for values in self.resources
-            if values.resource.kind == kind
-            and (not namespace or values.resource.namespace in ("", namespace))
-        ]
 
     def closest(self, candidates: Sequence[ResourceValues]) -> ResourceValues | None:
         """Return the candidate whose file is closest to the cluster's file, or None unless exactly one is closest."""

@@ -2,36 +2,26 @@
 
 from __future__ import annotations
 
-import os
 import re
-from collections.abc import Iterator, Sequence
-from pathlib import Path
 from typing import Final
 
+from outlast._internal.base.config.formats.text import decode_leniently
 from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.config.user_files import read_bounded
+from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.discovery.file_names import is_spare_directory
-from outlast._internal.deployment.discovery.files import unreadable_reason
 from outlast._internal.deployment.discovery.walk import ListedFile
 from outlast._internal.deployment.formats.manifests import MANIFEST_BYTES_MAX
-from outlast._internal.deployment.hosts import HostFile
+from outlast._internal.deployment.formats.yaml import YamlLimitError
 
 _NAME: Final = re.compile(r".*\.(ya?ml|json)(\.(j2|jinja2?|tpl|tmpl|tftpl|template|in))?|Kustomization")
 
 
-def manifest_paths(listed: Sequence[ListedFile]) -> Iterator[str]:
-    """Yield the files that the user named, and the YAML and JSON files in the user's directories.
-
-    Subdirectories that hold old copies are skipped.
-    """
-    for file in listed:
-        if not file.root or _may_be_manifest(file):
-            yield file.path
-
-
-def _may_be_manifest(file: ListedFile) -> bool:
-    if not _NAME.fullmatch(file.name) or any(map(_holds_old_copies, file.parts[:-1])):
-        return False
-    return file.is_regular or not unreadable_reason(Path(file.path), Path(file.root))
+def may_be_manifest(file: ListedFile) -> bool:
+    """Return whether the user named a file, or it is YAML or JSON and is not in a directory of old copies."""
+    return not file.root or (
+        bool(_NAME.fullmatch(file.name)) and not any(map(_holds_old_copies, file.parts[:-1]))
+    )
 
 
 def _holds_old_copies(directory: str) -> bool:
@@ -42,14 +32,19 @@ def _holds_old_copies(directory: str) -> bool:
     return directory.lower() not in ("backup", "backups") and is_spare_directory(directory, ())
 
 
-def read_manifest(path: str) -> Source | None:
-    """Return a file's text, or None if it is unreadable, not a regular file, or larger than ``MANIFEST_BYTES_MAX``."""
-    if not os.path.isfile(path):  # noqa: PTH113 - unlike pathlib, this never raises for an invalid name
-        return None
+def read_manifest(path: str, root: str = "") -> Source | None:
+    """Return a file's text, or None if it is unreadable, or is a link out of ``root``.
+
+    Raises YamlLimitError if it has Kubernetes resources, and is larger than ``MANIFEST_BYTES_MAX``.
+    """
     try:
-        with open(path, "rb") as file:  # noqa: PTH123 - pathlib is slower
-            size = os.fstat(file.fileno()).st_size
-            content = file.read(size) if size <= MANIFEST_BYTES_MAX else None
-    except OSError:
+        content = read_bounded(path, MANIFEST_BYTES_MAX, root)
+    except ConfigError:
         return None
-    return None if content is None else Source(path, HostFile(content).as_written.text)
+    if len(content) <= MANIFEST_BYTES_MAX:
+        return Source(path, decode_leniently(content))
+    if b"apiVersion" in content.replace(b"\0", b""):  # It may be UTF-16.
+        raise YamlLimitError(
+            f"it is larger than {MANIFEST_BYTES_MAX >> 20} MiB, the limit for manifests", file=path
+        )
+    return None

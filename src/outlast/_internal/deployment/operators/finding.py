@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import os
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
+from outlast._internal.base.config.formats.syntax_errors import NO_BREAK_SPACE
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.discovery.walk import FileListing
@@ -19,13 +20,14 @@ from outlast._internal.deployment.formats.manifests import (
     documents_in,
     resources_of,
 )
+from outlast._internal.deployment.formats.yaml import YamlLimitError, line_with_no_break_space
 from outlast._internal.deployment.operators.cluster import OperatedCluster
-from outlast._internal.deployment.operators.files import manifest_paths, read_manifest
+from outlast._internal.deployment.operators.files import may_be_manifest, read_manifest
+from outlast._internal.deployment.operators.index import ResourceIndex
 from outlast._internal.deployment.operators.kinds import (
     CLUSTER_TYPES,
     GROUPS,
     ZALANDO_OPTIONS,
-    cluster_type_in,
     is_reviewed,
     may_be_template,
 )
@@ -38,6 +40,10 @@ _STATEMENT: Final = re.compile(r"^[ \t]*(\{\{|\{%|<%|%\{|#%|\$\{|\$\()", re.MULT
 _STATEMENT_IN_COMMENT: Final = re.compile(r"#@ |#@[a-z]+/|#% ")
 """Matches the template statements of ytt and makejinja, which a YAML parser would skip as comments."""
 _EXPRESSION: Final = re.compile(r"\$?\{\{.{0,300}?\}\}|\$\{[^{}\n]{0,300}\}|#\{.{0,300}?\}#|<%=.{0,300}?%>")
+_API_VERSION: Final = re.compile(
+    rf"""(?:^[^\w#\n]{{0,4}}|")apiVersion\W{{1,8}}(?:{"|".join(map(re.escape, GROUPS))})/""", re.MULTILINE
+)
+"""Matches an operator's ``apiVersion``, even if the punctuation around it is damaged."""
 _MASK: Final = "$unrendered"
 
 
@@ -46,7 +52,7 @@ class OperatorManifests:
     """The Kubernetes operators' clusters that were found in some files.
 
     Attributes:
-        errors: The syntax errors in the cluster documents that are not templates.
+        errors: The syntax errors and exceeded limits in the operators' documents that are not templates.
         files: The files with an operator's resource or one of ``errors``, except those with an unread template.
     """
 
@@ -65,19 +71,25 @@ def find_manifests(listing: FileListing, taken_names: Collection[str] = ()) -> O
 
     If the user named a file directly, a kustomization file in the same directory is read too.
     """
-    paths = list(manifest_paths(listing.loose))
     named = [Path(file.path) for file in listing.loose if not file.root]
-    paths += [str(file.with_name(name)) for file in named for name in KUSTOMIZATION_NAMES]
-    sources = [
-        source
-        for source in map(read_manifest, dict.fromkeys(paths))
-        if source
-        and (
-            source.file.endswith(KUSTOMIZATION_NAMES)
+    boundaries = {file.path: file.boundary for file in listing.loose if may_be_manifest(file)}
+    boundaries |= {str(file.with_name(name)): "" for file in named for name in KUSTOMIZATION_NAMES}
+    sources, too_large = [], []
+    for path, boundary in boundaries.items():
+        try:
+            source = read_manifest(path, boundary)
+        except ConfigError as error:
+            too_large.append(error)
+            continue
+        if source and (
+            path.endswith(KUSTOMIZATION_NAMES)
             or any(word in source.text for word in (*_WORDS, *DEPLOYER_WORDS))
-        )
-    ]
-    return manifests_in(sources, taken_names, is_alone=len(named) == len(listing.loose))
+        ):
+            sources.append(source)
+    found = manifests_in(sources, taken_names, is_alone=len(named) == len(listing.loose))
+    found.errors += too_large
+    found.files.update(error.file or "" for error in too_large)
+    return found
 
 
 def manifests_in(
@@ -98,12 +110,16 @@ def manifests_in(
         return found
     values = _with_overlays(resources, OverlayGraph(sources))
     texts, unread_text = {source.file: source for source in sources}, "".join(part.text for part in unread)
+    index = ResourceIndex(values)
     for own in values:
         if cluster_type := CLUSTER_TYPES.get((own.resource.group, own.resource.kind)):
-            found.clusters.append(cluster_type(own, values, texts, unread_text, is_alone))
+            found.clusters.append(cluster_type(own, index, texts, unread_text, is_alone))
+    archiving_to: dict[tuple[str, ...], list[OperatedCluster]] = defaultdict(list)
     for cluster, name in zip(found.clusters, _names(found.clusters, taken_names), strict=True):
         cluster.name = name
-        cluster.others = [other for other in found.clusters if other is not cluster]
+        cluster.archiving_to = archiving_to
+        for place in {archive.place for archive in cluster.archives}:
+            archiving_to[place].append(cluster)
     found.clusters.sort(key=lambda cluster: cluster.name)
     return found
 
@@ -119,12 +135,21 @@ def _resources(
             unread.append(document)
             continue
         try:
-            yield from filter(is_reviewed, _parsed(document))
+            yield from _reviewed(document)
         except ConfigError as error:
-            if may_be_template(document.text):
+            if may_be_template(document.text) and not isinstance(error, YamlLimitError):
                 unread.append(document)
-            elif cluster_type_in(document.text):
+            elif _API_VERSION.search(document.text):
                 errors.append(error)
+
+
+def _reviewed(document: ManifestDocument) -> list[ManifestResource]:
+    """Return the resources of a document that the review reads. Raises ConfigError."""
+    # A no-break space can leave valid YAML in which a key has another name, or is in another section.
+    resources = _parsed(document)
+    if _API_VERSION.search(document.text) and (line := line_with_no_break_space(document.text)):
+        raise ConfigError(NO_BREAK_SPACE, file=document.file, line=document.line + line - 1)
+    return list(filter(is_reviewed, resources))
 
 
 def _is_chart_template(document: ManifestDocument) -> bool:
@@ -176,20 +201,21 @@ def _is_complete(resource: ManifestResource) -> bool:
 
 def _names(clusters: Sequence[OperatedCluster], taken: Collection[str]) -> list[str]:
     """Return a unique name for each cluster. A repeated name is qualified by namespace, directory, file or line."""
-    resources = [cluster.values.resource for cluster in clusters]
-    bases = [re.sub(r"[^\w.-]+", "-", resource.name).strip("-") or "cluster" for resource in resources]
-    names: list[str] = []
-    for base, resource in zip(bases, resources, strict=True):
-        rivals = [other for name, other in zip(bases, resources, strict=True) if name == base]
+    namesakes: dict[str, list[ManifestResource]] = defaultdict(list)
+    for resource in (cluster.values.resource for cluster in clusters):
+        namesakes[re.sub(r"[^\w.-]+", "-", resource.name).strip("-") or "cluster"].append(resource)
+    names, used = dict[ManifestResource, str](), set(taken)
+    for base, rivals in namesakes.items():
         top = os.path.commonpath([Path(rival.file).absolute().parent for rival in rivals])
-        candidates = [_qualifiers(rival, top) for rival in rivals]
-        counts = Counter(qualifier for own in candidates for qualifier in enumerate(own))
-        for level, qualifier in enumerate(_qualifiers(resource, top)):
-            name = f"{qualifier}/{base}".lstrip("/")
-            if counts[level, qualifier] == 1 and name not in (*taken, *names):
-                break
-        names.append(name)
-    return names
+        candidates = {rival: _qualifiers(rival, top) for rival in rivals}
+        counts = Counter(qualifier for own in candidates.values() for qualifier in enumerate(own))
+        for resource, qualifiers in candidates.items():
+            for level, qualifier in enumerate(qualifiers):
+                names[resource] = f"{qualifier}/{base}".lstrip("/")
+                if counts[level, qualifier] == 1 and names[resource] not in used:
+                    break
+            used.add(names[resource])
+    return [names[cluster.values.resource] for cluster in clusters]
 
 
 def _qualifiers(resource: ManifestResource, top: str) -> list[str]:

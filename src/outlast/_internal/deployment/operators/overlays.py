@@ -57,6 +57,14 @@ class _Overlay:
         return [*own, OverlayPatch({}, EVERYTHING)] if self.has_unread_part else own
 
 
+def _users_of(component: _Overlay) -> set[_Overlay]:
+    """Return a Kustomize component and the overlays that include it, directly or through other components."""
+    users = [component]
+    for user in users:  # The list grows during the loop.
+        users += [outer for outer in user.users if user.is_component and outer not in users]
+    return set(users)
+
+
 def _text_in(directory: Path, name: str) -> str | None:
     source = read_manifest(str(directory / name))
     return source.text if source else None
@@ -81,6 +89,8 @@ class OverlayGraph:
         # The list grows during the loop, because _link loads Kustomize components that are not among `sources`.
         for overlay in self._overlays:
             self._link(overlay)
+        self._unbounded = [overlay for overlay in self._overlays if overlay.contents is None]
+        self._components = {part: _users_of(part) for part in self._overlays if part.is_component}
         self._patch_files = {
             _absolute(overlay.directory / name)
             for overlay in self._overlays
@@ -103,24 +113,16 @@ class OverlayGraph:
     def changes_of(self, resource: ManifestResource) -> list[ResourceChange]:
         """Return what the overlays may change in a resource."""
         above = self._above(resource.file)
-        components = [part for part in self._overlays if part.is_component and self._is_used_by(part, above)]
-        unbounded = [overlay for overlay in self._overlays if overlay.contents is None]
+        # A component that no overlay is known to include may be included by any.
+        components = [
+            part for part, users in self._components.items() if not part.users or not users.isdisjoint(above)
+        ]
         changes: list[ResourceChange] = []
-        for overlay in dict.fromkeys([*above, *components, *unbounded]):
+        for overlay in dict.fromkeys([*above, *components, *self._unbounded]):
             for patch in overlay.patches:
                 if patch.selects(resource):
                     changes += [ResourceChange(path, self._cause(overlay, above)) for path in patch.paths]
         return changes
-
-    def _is_used_by(self, component: _Overlay, overlays: list[_Overlay]) -> bool:
-        """Return whether one of ``overlays`` may include a Kustomize component.
-
-        The result is also True if no overlay is known to include the component.
-        """
-        users = [component]
-        for user in users:  # The list grows during the loop.
-            users += [outer for outer in user.users if user.is_component and outer not in users]
-        return not component.users or any(user in overlays for user in users)
 
     def _cause(self, overlay: _Overlay, above: list[_Overlay]) -> UnknownCause:
         builds = [user for user in overlay.users if user in above] if overlay.is_component else [overlay]

@@ -63,11 +63,7 @@ class ZalandoCluster(PatroniOperatedCluster):
 
         If there are several, the one nearest to the cluster's file in the directory tree is used. A tie gives none.
         """
-        found = [
-            values
-            for values in self.resources
-            if values.resource.kind in ("OperatorConfiguration", "ConfigMap")
-        ]
+        found = [*self.resources.of_kind["OperatorConfiguration"], *self.resources.of_kind["ConfigMap"]]
         return [closest] if (closest := self.closest(found)) else []
 
     def option(self, section: str, key: str) -> FileSetting:

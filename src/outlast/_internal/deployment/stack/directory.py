@@ -12,14 +12,10 @@ from typing import Final
 from outlast._internal.base.config.document import BYTES_MAX as CONFIGURATION_BYTES_MAX
 from outlast._internal.base.config.importers.base import At, Source
 from outlast._internal.base.config.snapshot import ACTIVE_SNAPSHOT
+from outlast._internal.base.config.user_files import OUTSIDE, read_bounded, unreadable_reason
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.discovery.file_names import is_spare_name, kind_by_name
-from outlast._internal.deployment.discovery.files import (
-    OUTSIDE,
-    content_problem,
-    recognise_files,
-    unreadable_reason,
-)
+from outlast._internal.deployment.discovery.files import content_problem, recognise_files
 from outlast._internal.deployment.discovery.walk import ListedFile
 from outlast._internal.deployment.facts.model import FACTS_FILE, load_facts
 from outlast._internal.deployment.hosts import (
@@ -52,8 +48,8 @@ def read_directory(path: str, *, for_review: bool = False) -> Stack:
     If `for_review` is set, only the start of a very large file is read.
     """
     root, stack = Path(path), Stack(path, is_by_host=True)
-    if not (root / "hosts").resolve().is_relative_to(root.resolve()):
-        raise ConfigError("this link points out of the directory", file=str(root / "hosts"))
+    if not _is_inside(root / "hosts", root):
+        raise ConfigError(OUTSIDE, file=str(root / "hosts"))
     listing = Source.read(str(root / "hosts"))
     for number, line in enumerate(listing.text.splitlines(), start=1):
         _read_line(stack, At(listing.file, number, ""), line, for_review=for_review)
@@ -186,19 +182,23 @@ def _read_host(stack: Stack, host: StackHost, top: Path, *, for_review: bool) ->
         name = f"/{path.relative_to(top)}"
         if path.is_symlink() and (path.parent.suffix == ".wants" or str(path.readlink()) == os.devnull):
             host.files[name] = HostFile(b"", str(path))  # such a symlink enables or masks a systemd unit
+        elif _leads_back(path, root):
+            stack.differ(
+                str(path), "this link points to a directory above it", "the lab leaves it out", decisive=False
+            )
         elif os.path.isdir(path) and _is_inside(path, root):  # noqa: PTH112 - pathlib raises without permission
             try:
                 waiting += sorted(path.iterdir())
             except OSError as error:
                 raise ConfigError(f"cannot read the directory: {error.strerror}", file=str(path)) from None
-        elif reason := unreadable_reason(path, root):
+        elif reason := unreadable_reason(path, root if path.is_symlink() else ""):
             stack.differ(str(path), reason, "the lab leaves it out")
             skipped[name] = reason
         elif (size := size + (0 if for_review else path.stat().st_size)) <= BYTES_MAX:
             try:
                 host.files[name] = _content_of(path, for_review=for_review)
-            except OSError as error:
-                stack.unreadable[str(path)] = str(error.strerror).lower()
+            except ConfigError as error:
+                stack.unreadable[str(path)] = error.reason
         if len(waiting) > FILES_MAX or size > BYTES_MAX:
             raise ConfigError(
                 f"a host can have at most {FILES_MAX:,} files and {BYTES_MAX >> 20} MiB",
@@ -238,8 +238,15 @@ def _is_program(host: StackHost, path: str) -> bool:
     )
 
 
+def _leads_back(path: Path, root: Path) -> bool:
+    """Return whether `path` is a link to a directory that it was reached through, or to a parent of one."""
+    if not path.is_symlink() or not _is_inside(path, root):
+        return False
+    return any(_is_inside(root / parent, path) for parent in path.relative_to(root).parents)
+
+
 def _is_inside(path: Path, root: Path) -> bool:
-    return Path(os.path.realpath(path)).is_relative_to(root.resolve())
+    return Path(os.path.realpath(path)).is_relative_to(os.path.realpath(root))
 
 
 def read_file(stack: Stack, path: Path, root: Path, *, for_review: bool = False) -> HostFile | None:
@@ -253,15 +260,13 @@ def read_file(stack: Stack, path: Path, root: Path, *, for_review: bool = False)
         return None
     try:
         return _content_of(path, for_review=for_review)
-    except OSError as error:
-        raise ConfigError(f"cannot read the file: {error.strerror}", file=str(path)) from None
+    except ConfigError as error:
+        raise ConfigError(f"cannot read the file: {error.reason}", file=str(path)) from None
 
 
 def _content_of(path: Path, *, for_review: bool) -> HostFile:
-    size = path.stat().st_size
-    is_cut = for_review and size > _REVIEWED_BYTES_MAX
-    with path.open("rb") as opened:
-        content = opened.read(CONFIGURATION_BYTES_MAX + 1 if is_cut else min(size, BYTES_MAX) + 1)
+    is_cut = for_review and path.stat().st_size > _REVIEWED_BYTES_MAX
+    content = read_bounded(path, CONFIGURATION_BYTES_MAX if is_cut else BYTES_MAX)
     if snapshot := ACTIVE_SNAPSHOT.get():
         content = snapshot.content(str(path)) or content
     # Copied files often lose their mode bits, so every script and binary counts as executable.

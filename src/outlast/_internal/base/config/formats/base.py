@@ -12,6 +12,11 @@ VALUES_MAX = 20_000
 
 TOO_MANY = f"contains more than {VALUES_MAX} values"
 
+INCLUDED_MAX = 100
+"""The most included files that are read for one file, directly or indirectly."""
+
+INCLUDES_ITSELF = "the file includes itself, directly or through other files"
+
 INT_DIGITS_MAX = 40
 """The maximum number of digits in an integer.
 
@@ -30,10 +35,15 @@ Lines = dict[Path, int]
 class ReadError(Exception):
     """A syntax error or an exceeded limit. ``line`` is 1-based, or None if the line is unknown."""
 
-    def __init__(self, message: str, line: int | None = None) -> None:
+    def __init__(self, message: str, line: int | None = None, *, hint: str | None = None) -> None:
         super().__init__(message)
         self.message = message
         self.line = line
+        self.hint = hint
+
+
+class ReadLimitError(ReadError):
+    """The text exceeds one of Outlast's limits, although the program that it configures may accept it."""
 
 
 class UnrenderedError(ConfigError):

@@ -6,11 +6,12 @@ import re
 
 from outlast._internal.base.config.formats.base import ReadError
 from outlast._internal.base.config.formats.templates import placeholder_on_line, unfilled
+from outlast._internal.base.config.formats.text import QUOTED, without_comment
 from outlast._internal.base.errors import ConfigError
 
+NO_BREAK_SPACE = "the line has a no-break space (U+00A0), which only looks like a space"
 _SLIPS = (
     (r"^```", "remove the Markdown code fences (```)"),
-    (r"\u00a0", "replace the no-break space (U+00A0) on this line or the previous one with a plain space"),
     (r"[\u201c\u201d]", 'use straight quotes (") instead of curly ones'),
     (r"^\s*+(//|/\*)", "JSON does not allow comments; in YAML and TOML, comments start with #"),
     (r'["\d\]}el],\s*+[}\]]', "remove the comma before the closing bracket"),
@@ -28,6 +29,11 @@ def syntax_error(error: ReadError, text: str, file: str) -> ConfigError:
     for line in (error.line, error.line - 1) if error.line else ():
         if placeholder := placeholder_on_line(text, line, quoted=False):
             return unfilled(placeholder, file=file, line=line)
-    before = "\n".join(text.split("\n")[max(error.line - 2, 0) : error.line]) if error.line else ""
+    lines = text.split("\n")
+    for line in (error.line - 1, error.line) if error.line else ():
+        if 0 < line <= len(lines) and "\u00a0" in QUOTED.sub("", without_comment(lines[line - 1])):
+            hint = "replace the no-break space with a plain space"
+            return ConfigError(NO_BREAK_SPACE, file=file, line=line, hint=hint)
+    before = "\n".join(lines[max(error.line - 2, 0) : error.line]) if error.line else ""
     hint = next((fix for slip, fix in _SLIPS if re.search(slip, before, re.MULTILINE)), None)
-    return ConfigError(error.message, file=file, line=error.line, hint=hint)
+    return ConfigError(error.message, file=file, line=error.line, hint=error.hint or hint)

@@ -34,6 +34,8 @@ def decode(content: bytes, *, file: str) -> str:
         message = f"the file starts as {encoding[:6].upper()} text, but is truncated or mixes encodings"
         raise ConfigError(message, file=file, line=line, hint=SAVE_AS_UTF8) from error
     text = _NEWLINE.sub("\n", text)
+    if "\0" not in text and (text.isascii() or not _BAD_BYTE.search(text)):
+        return text
     for number, content_line in enumerate(text.split("\n"), start=1):
         if "\0" in content_line:
             hint = f"the file is binary, or PowerShell's >> appended UTF-16 to it; {SAVE_AS_UTF8}"
@@ -42,6 +44,14 @@ def decode(content: bytes, *, file: str) -> str:
             hint = f"a value on this line is in another encoding, such as cp1252; {SAVE_AS_UTF8}"
             raise ConfigError(NOT_UTF8, file=file, line=number, hint=hint)
     return _BAD_BYTE.sub(UNDECODED, text)
+
+
+def decode_leniently(content: bytes) -> str:
+    """Decode as ``decode`` does, but replace invalid bytes. The file's program may accept a legacy code page."""
+    try:
+        return decode(content, file="")
+    except ConfigError:
+        return _NEWLINE.sub("\n", content.decode(detect_encoding(content), errors="replace"))
 
 
 def without_comment(line: str) -> str:

@@ -12,25 +12,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from copy import deepcopy
-from functools import lru_cache
-from typing import Final
-
-from ruamel.yaml import YAML
-from ruamel.yaml.error import MarkedYAMLError, YAMLError
-from ruamel.yaml.events import (
-    AliasEvent,
-    CollectionStartEvent,
-    DocumentEndEvent,
-    DocumentStartEvent,
-    Event,
-    MappingEndEvent,
-    MappingStartEvent,
-    NodeEvent,
-    ScalarEvent,
-    SequenceEndEvent,
-    StreamEndEvent,
-    StreamStartEvent,
-)
+from typing import Any
 
 from outlast._internal.base.config.formats.base import (
     DEPTH_MAX,
@@ -41,7 +23,9 @@ from outlast._internal.base.config.formats.base import (
     Lines,
     Path,
     ReadError,
+    ReadLimitError,
 )
+from outlast._internal.base.config.formats.cache import parsed_once
 
 _NULL = {"", "~", "null", "Null", "NULL"}
 _BOOL = {"true": True, "True": True, "TRUE": True, "false": False, "False": False, "FALSE": False}
@@ -49,7 +33,6 @@ _INT = re.compile(r"[-+]?[0-9]+|0o[0-7]+|0x[0-9a-fA-F]+")
 _FLOAT = re.compile(
     r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?|[-+]?\.(inf|Inf|INF)|\.(nan|NaN|NAN)"
 )
-_CACHED_CHARS_MAX: Final = 1 << 16
 
 
 def parse_yaml(
@@ -65,20 +48,39 @@ def parse_yaml(
         repeated: If a list is passed, duplicate keys are allowed, and the last value wins, as in PyYAML. Each
             overridden key is appended to the list with its line number.
     """
-    read = _parsed if len(text) <= _CACHED_CHARS_MAX else _parsed.__wrapped__
-    value, lines, overridden = read(text, tags=tags, may_repeat=repeated is not None)
+    value, lines, overridden = _parsed(text, tags=tags, may_repeat=repeated is not None)
     if repeated is not None:
         repeated += overridden
     return deepcopy(value), dict(lines)
 
 
-@lru_cache(maxsize=64)
+@parsed_once
 def _parsed(text: str, *, tags: bool, may_repeat: bool) -> tuple[object, Lines, list[tuple[str, int]]]:
-    """Parse YAML. The result is cached, because the parser is slow and several importers read the same file."""
     repeated: list[tuple[str, int]] = []
+    events = _events(text, is_foreign=tags)
+    return *_Builder(events, tags=tags, repeated=repeated if may_repeat else None).document(), repeated
+
+
+def _events(text: str, *, is_foreign: bool) -> Iterator[Any]:
+    """Yield a text's events. Another program's file shares its events with the review, unless it needs YAML 1.2.
+
+    Each library is imported only when it is needed, because both are slow to load.
+    """
+    if is_foreign:
+        from outlast._internal.base.config.formats.yaml_events import yaml_events
+
+        try:
+            yield from yaml_events(text)
+        except ReadError as error:
+            if isinstance(error, ReadLimitError):
+                raise
+        else:
+            return
+    from ruamel.yaml import YAML
+    from ruamel.yaml.error import MarkedYAMLError, YAMLError
+
     try:
-        events = YAML(typ="safe", pure=True).parse(text)
-        return *_Builder(events, tags=tags, repeated=repeated if may_repeat else None).document(), repeated
+        yield from YAML(typ="safe", pure=True).parse(text)
     except MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         problem = re.sub(r"(?<=tag handle).*", "", error.problem or "invalid YAML")
@@ -89,9 +91,7 @@ def _parsed(text: str, *, tags: bool, may_repeat: bool) -> tuple[object, Lines, 
 
 
 class _Builder:
-    def __init__(
-        self, events: Iterator[Event], *, tags: bool, repeated: list[tuple[str, int]] | None
-    ) -> None:
+    def __init__(self, events: Iterator[Any], *, tags: bool, repeated: list[tuple[str, int]] | None) -> None:
         self._events = events
         self._tags = tags
         self._repeated = repeated
@@ -108,10 +108,10 @@ class _Builder:
         value: object = None
         documents = 0
         for event in self._events:
-            match event:
-                case StreamStartEvent() | DocumentEndEvent() | StreamEndEvent():
+            match _kind(event):
+                case "StreamStart" | "DocumentEnd" | "StreamEnd":
                     continue
-                case DocumentStartEvent():
+                case "DocumentStart":
                     documents += 1
                     if documents > 1:
                         raise ReadError("the file must contain only one YAML document", _line(event))
@@ -119,20 +119,19 @@ class _Builder:
                     value = self._value(event, ())
         return value, self._lines
 
-    def _value(self, event: Event, path: Path) -> object:
-        if isinstance(event, AliasEvent):
+    def _value(self, event: Any, path: Path) -> object:
+        if _kind(event) == "Alias":
             if event.anchor not in self._anchors:
                 raise ReadError("undefined alias; quote a value that starts with *", _line(event))
             return self._anchors[event.anchor]
-        assert isinstance(event, NodeEvent)  # the grammar allows no other event here
-        if isinstance(event, ScalarEvent | CollectionStartEvent) and event.tag is not None and not self._tags:
+        if event.tag is not None and not self._tags:
             raise ReadError("YAML tags are not supported; quote a value that starts with !", _line(event))
         if len(path) > DEPTH_MAX:
             raise ReadError(f"nested more than {DEPTH_MAX} levels deep", _line(event))
         value: object
-        if isinstance(event, ScalarEvent):
+        if _kind(event) == "Scalar":
             value = _scalar(event, octal=self._tags)
-        elif isinstance(event, MappingStartEvent):
+        elif _kind(event) == "MappingStart":
             value = self._mapping(path)
         else:
             value = self._sequence(path)
@@ -144,8 +143,8 @@ class _Builder:
         mapping: dict[str, object] = {}
         key_lines: dict[str, int] = {}
         parents: list[dict[str, object]] | None = None
-        while not isinstance(event := next(self._events), MappingEndEvent):
-            if not isinstance(event, ScalarEvent) or (event.tag is not None and not self._tags):
+        while _kind(event := next(self._events)) != "MappingEnd":
+            if _kind(event) != "Scalar" or (event.tag is not None and not self._tags):
                 raise ReadError("a key must be a plain string", _line(event))
             key = event.value
             # YAML reads leading no-break spaces as part of the key, not as indentation. Without this check, the key
@@ -177,7 +176,7 @@ class _Builder:
         self._key_lines[id(mapping)] = (mapping, key_lines)
         return mapping
 
-    def _parents(self, key: ScalarEvent, path: Path) -> list[dict[str, object]]:
+    def _parents(self, key: Any, path: Path) -> list[dict[str, object]]:
         """Return the mappings that a merge key refers to."""
         value = self._value(next(self._events), (*path, "<<"))
         named = value if isinstance(value, list) else [value]
@@ -201,18 +200,23 @@ class _Builder:
 
     def _sequence(self, path: Path) -> list[object]:
         items: list[object] = []
-        while not isinstance(event := next(self._events), SequenceEndEvent):
+        while _kind(event := next(self._events)) != "SequenceEnd":
             item = (*path, len(items))
             self._lines[item] = _line(event)
             items.append(self._value(event, item))
         return items
 
 
-def _line(event: Event) -> int:
+def _kind(event: Any) -> str:
+    """Return the kind of an event, such as ``Scalar``. PyYAML and ruamel.yaml give their classes the same names."""
+    return type(event).__name__.removesuffix("Event")
+
+
+def _line(event: Any) -> int:
     return int(event.start_mark.line) + 1
 
 
-def _scalar(event: ScalarEvent, *, octal: bool) -> object:
+def _scalar(event: Any, *, octal: bool) -> object:
     """Return a scalar's value. Quoted and block scalars are strings, and plain ones follow the core schema."""
     text: str = event.value
     plain = event.implicit[0]

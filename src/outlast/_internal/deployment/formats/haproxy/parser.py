@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
+from outlast._internal.base.config.formats.cache import parsed_once
 from outlast._internal.base.config.importers.base import At, Source
 from outlast._internal.deployment.formats.haproxy.conditions import HaproxyEnvironment
 from outlast._internal.deployment.formats.haproxy.sections import PROXY_KINDS, TEMPLATE_SLOTS, Line, Section
@@ -19,6 +20,7 @@ from outlast._internal.deployment.formats.haproxy.words import (
     split_words,
 )
 
+_Assumptions = tuple[tuple[str, bool], ...]
 _READINGS_MAX: Final = 16
 _CODE_LINE: Final = re.compile(r"^[^\S\n]*+[^\s#].*", re.MULTILINE)
 SECTION_KINDS: Final = (
@@ -235,10 +237,28 @@ def parse(sources: Sequence[Source], environment: HaproxyEnvironment | None = No
 
     If an ``.if`` condition cannot be evaluated from the files, its most likely value is assumed.
     """
-    parser = _HaproxyParser(environment or HaproxyEnvironment())
+    environment = environment or HaproxyEnvironment()
+    return _outcome(sources, environment.variables, environment.version, ())[0]
+
+
+def _outcome(
+    sources: Sequence[Source], variables: Mapping[str, str], version: str, given: _Assumptions
+) -> tuple[HaproxyReading, _Assumptions]:
+    """Return a reading, and all that it assumes. Environments that the files cannot tell apart share one parse."""
+    text = "".join(source.text for source in sources)
+    used = tuple((name, value) for name, value in variables.items() if name in text)
+    return _parsed(tuple(sources), used, version if ".if" in text else "", given)
+
+
+@parsed_once
+def _parsed(
+    sources: tuple[Source, ...], variables: tuple[tuple[str, str], ...], version: str, given: _Assumptions
+) -> tuple[HaproxyReading, _Assumptions]:
+    environment = HaproxyEnvironment(dict(variables), version, dict(given))
+    parser = _HaproxyParser(environment)
     for source in sources:
         parser.read(source)
-    return parser.reading
+    return parser.reading, tuple(environment.assumed.items())
 
 
 def parse_all(
@@ -252,15 +272,14 @@ def parse_all(
     Returns at most ``_READINGS_MAX`` results, and whether they cover all combinations.
     """
     readings: list[HaproxyReading] = []
-    outcomes: list[dict[str, bool]] = [{}]
+    outcomes: list[_Assumptions] = [()]
     while outcomes and len(readings) < _READINGS_MAX:
         given = outcomes.pop(0)
-        environment = HaproxyEnvironment(dict(variables), version, dict(given))
-        readings.append(parse(sources, environment))
-        assumed = list(environment.assumed.items())
+        reading, assumed = _outcome(sources, variables, version, given)
+        readings.append(reading)
         for index in range(len(given), len(assumed))[:_READINGS_MAX]:
             predicate, value = assumed[index]
-            outcomes.append({**dict(assumed[:index]), predicate: not value})
+            outcomes.append((*assumed[:index], (predicate, not value)))
     return readings, not outcomes
 
 
@@ -270,11 +289,14 @@ def read_sections(source: Source, earlier: Sequence[Section] = ()) -> list[Secti
     Args:
         earlier: The sections of the files that HAProxy loads before this file.
     """
-    parser = _HaproxyParser(HaproxyEnvironment(), earlier)
-    parser.read(source)
-    for line in parser.reading.rejected:
+    reading = parse([source])
+    if any(section.kind == "defaults" for section in earlier):
+        parser = _HaproxyParser(HaproxyEnvironment(), earlier)
+        parser.read(source)
+        reading = parser.reading
+    for line in reading.rejected:
         raise line.at.error(line.reason, hint=line.hint)
-    return parser.reading.sections
+    return list(reading.sections)
 
 
 def config_arguments(argv: Sequence[str], directory: str = "/") -> list[str]:

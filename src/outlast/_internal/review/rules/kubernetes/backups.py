@@ -281,8 +281,8 @@ def check_own_archive(cluster: OperatedCluster) -> Iterator[Problem]:
 
     The problem is reported as certain only if one file or one kustomization deploys both clusters.
     """
-    others = [other for other in cluster.others if type(other) is type(cluster)]
     for archive in cluster.archives:
+        others = [other for other in cluster.archiving_to[archive.place] if type(other) is type(cluster)]
         sharing = [
             (other, theirs)
             for other in others
