@@ -47,7 +47,6 @@ FORMATS = {
     "compose": {"yaml", "haproxy", "pgbouncer"},
     "repmgr": {"conf", "hba"},
     "pgpool": {"conf", "hba"},
-    "zalando": {"yaml"},
 }
 
 
@@ -93,10 +92,11 @@ def test_a_review_and_a_dry_run_parse_each_file_once(tmp_path, monkeypatch, clus
     assert {kind for kind, _ in counts} >= FORMATS[cluster]
 
 
-def test_the_files_of_other_stores_are_parsed_once(tmp_path):
+def test_the_files_of_other_stores_and_of_operators_are_parsed_once_in_a_review(tmp_path):
+    write_cluster(tmp_path, "zalando")
     (tmp_path / "zoo.cfg").write_text("tickTime=2000\nclientPort=2181\n")
     (tmp_path / "consul.hcl").write_text("server = true\nbootstrap_expect = 3\n")
     with counted_parses(tmp_path) as counts:
         outlast_in_process("assess", *map(str, tmp_path.iterdir()), "--review-only")
     assert repeated(counts) == []
-    assert {kind for kind, _ in counts} >= {"zookeeper", "consul"}
+    assert {kind for kind, _ in counts} >= {"zookeeper", "consul", "yaml"}

@@ -275,17 +275,23 @@ def test_a_syntax_error_does_not_quote_a_password(value):
 
 
 def test_nesting_that_would_overflow_the_stack_is_an_error():
-    with pytest.raises(ConfigError, match="nested too deeply"):
+    with pytest.raises(ConfigError, match="nested more than 32 levels"):
         read("a:\n" + "- " * 50_000)
 
 
 @pytest.mark.parametrize(
-    "text",
-    ["a: &a [*a]", "a0: &a0 [x]\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}]\n" for n in range(60))],
+    ("text", "limit"),
+    [
+        ("a: &a [*a]", "32 levels"),
+        (
+            "a0: &a0 [x]\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}]\n" for n in range(60)),
+            "20,000 values",
+        ),
+    ],
     ids=["cycle", "doubling"],
 )
-def test_aliases_that_expand_without_bound_are_refused(text):
-    with pytest.raises(YamlLimitError, match="more than 20000 values"):
+def test_aliases_that_expand_without_bound_are_refused(text, limit):
+    with pytest.raises(YamlLimitError, match=f"more than {limit}"):
         read(text)
 
 

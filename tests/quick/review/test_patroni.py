@@ -97,7 +97,7 @@ def test_a_tab_that_only_libyaml_accepts_is_a_syntax_error(tmp_path):
 
 
 def test_deep_nesting_does_not_hide_an_error(tmp_path):
-    nesting = ("db1*", r"\Z", "extra: " + "[" * 200 + "]" * 200 + "\n")
+    nesting = ("db1*", r"\Z", "extra: " + "[" * 32 + "]" * 32 + "\n")
     paths = write(tmp_path, ("db1*", TTL, "pause: true"), nesting)
     assert [(item.rule, Path(item.file).name) for item in errors(paths)] == [("patroni-paused", "db1.yml")]
 

@@ -54,7 +54,7 @@ def test_an_unknown_name_is_answered_with_the_closest_one():
 
 
 def test_the_error_of_a_missing_path_names_it():
-    with pytest.raises(ConfigError, match="cannot read the file: No such file") as caught:
+    with pytest.raises(ConfigError, match="cannot read the file: no such file") as caught:
         load_cluster("none/cluster.yaml")
     assert caught.value.file == "none/cluster.yaml"
 

@@ -181,7 +181,7 @@ def lines_with_includes(
             if line.name in INCLUDES and line.value:
                 others = included_paths(line.name, include_target(current, line.value), paths)
             if not {*outer, current}.isdisjoint(others):
-                yield current, replace(line, value=None, error=INCLUDES_ITSELF)
+                yield current, replace(line, key="", value=None, error=INCLUDES_ITSELF)
                 continue
             if not others or len(opened) + len(others) > INCLUDED_MAX + 1:
                 yield current, replace(line, key="include") if others else line

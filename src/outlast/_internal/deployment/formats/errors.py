@@ -1,4 +1,4 @@
-"""The error that the editors of all formats raise."""
+"""The errors that the parsers and editors of several formats raise."""
 
 from __future__ import annotations
 

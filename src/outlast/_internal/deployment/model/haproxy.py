@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from functools import cached_property, lru_cache
+from functools import cached_property
 from typing import Final
 
 from outlast._internal.base.config.importers.base import At, Source
@@ -311,8 +311,8 @@ def haproxy_of(service: HostService, cluster: ClusterEndpoints, *, is_standby_cl
     hold the other outcomes.
     """
     host = service.host
-    variables = tuple(service.unit.environment(host.text).items())
-    readings, are_all = _readings(_sources_of(service), variables, host.versions.get("haproxy", ""))
+    variables = service.unit.environment(host.text)
+    readings, are_all = parse_all(_sources_of(service), variables, host.versions.get("haproxy", ""))
     first, *others = (HaproxyConfig(service, reading, cluster, is_standby_cluster) for reading in readings)
     first.alternatives, first.has_all_alternatives = others, are_all
     return first
@@ -322,10 +322,3 @@ def _sources_of(service: HostService) -> tuple[Source, ...]:
     return tuple(
         service.host.files[path].as_written for path in (service.config, *service.more_configs) if path
     )
-
-
-@lru_cache(maxsize=16)
-def _readings(
-    sources: tuple[Source, ...], variables: tuple[tuple[str, str], ...], version: str
-) -> tuple[list[HaproxyReading], bool]:
-    return parse_all(sources, dict(variables), version)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import gc
+import io
 import itertools
 import logging
 import os
@@ -169,6 +170,9 @@ def main() -> None:
 def run(arguments: list[str], command: click.Command = outlast_command, program: str = "outlast") -> int:
     """Run one command and return its exit code. Errors are printed, not raised."""
     MANNER.verbose = MANNER.quiet = MANNER.as_json = False
+    # Escape what the locale cannot encode, as stderr does. Names in the user's files may have any character.
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="backslashreplace")
     gc.set_threshold(*COLLECT_AFTER)
     # psycopg warns about connections that faults have cut, which is expected here.
     logging.getLogger("psycopg").setLevel(logging.CRITICAL)

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import os
 import re
-import stat
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -15,6 +14,9 @@ from pathlib import Path
 from typing import Final
 
 from outlast._internal.base.config.formats.templates import placeholder_in
+from outlast._internal.base.config.formats.text import decode_leniently
+from outlast._internal.base.config.user_files import read_bounded
+from outlast._internal.base.errors import ConfigError
 
 PATRONI: Final = "Patroni"
 REPMGR: Final = "repmgr"
@@ -197,10 +199,7 @@ def _is_promising(path: Path) -> bool:
 def _beginning_of(path: Path) -> str:
     """Return the start of a file's text, or "" if the path is not a readable text file."""
     try:
-        if not stat.S_ISREG(path.stat().st_mode):
-            return ""
-        with path.open("rb") as file:
-            content = file.read(_BYTES_MAX)
-    except OSError:
+        text = decode_leniently(read_bounded(path, _BYTES_MAX))
+    except ConfigError:
         return ""
-    return "" if b"\0" in content else content.decode("utf-8-sig", "replace").replace("\r\n", "\n")
+    return "" if "\0" in text else text

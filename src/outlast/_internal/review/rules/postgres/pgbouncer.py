@@ -9,6 +9,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from outlast._internal.base.config.formats.base import INCLUDES_ITSELF
 from outlast._internal.deployment.formats.conf import has_placeholder
 from outlast._internal.deployment.formats.pgbouncer import (
     GENERAL,
@@ -47,6 +48,8 @@ def check_syntax(deployment: Deployment) -> Iterator[Problem]:
             yield Problem(
                 FileSetting("pgbouncer", line.file, line.line), {"reason": reason}, is_certain=is_certain
             )
+        for line in pooler.file.loops:
+            yield Problem(FileSetting("pgbouncer", line.file, line.line), {"reason": INCLUDES_ITSELF})
         for name, setting in pooler.settings.entries.items():
             if name != name.lower():
                 reason = f"PgBouncer knows {name} only in lower case"
