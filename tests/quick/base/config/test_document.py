@@ -162,7 +162,7 @@ def test_unreadable_files_give_one_clear_error(tmp_path):
         tmp_path / "large.yaml": "is larger than 256 KiB",
         tmp_path: "is a directory",
         tmp_path / "none.yaml": "cannot read the file: no such file or directory",
-        tmp_path / ("a" * 300): "cannot read the file: File name too long",
+        tmp_path / ("a" * 300): "cannot read the file: file name too long",
         Path("/dev/zero"): "is not a regular file",
         Path("a\0b"): "cannot read the file: ",
     }
