@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from difflib import get_close_matches
 
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.unknown import is_known
 from outlast._internal.review.rule import Problem
 
 
@@ -21,6 +22,7 @@ def differing(
     Args:
         adopts: Whether to offer a fix that sets the most common value, if a majority has it.
     """
+    settings = list(filter(is_known, settings))
     values = [setting.text.strip("/") or default for setting in settings]
     if not values:
         return
@@ -39,7 +41,7 @@ def repeated(settings: Iterable[FileSetting]) -> Iterator[Problem]:
     In the rule's message, the placeholder ``{other}`` becomes the earlier setting's file and line.
     """
     seen: dict[str, FileSetting] = {}
-    for setting in settings:
+    for setting in filter(is_known, settings):
         is_literal = re.fullmatch(r"[\w.:-]+", setting.text)
         if is_literal and (first := seen.setdefault(setting.text, setting)) is not setting:
             yield Problem(setting, {"other": f"{first.file}:{first.line}"})

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
 from outlast._internal.base.config.importers.base import shown
 from outlast._internal.deployment.formats.settings import Edit, FileSetting
+from outlast._internal.deployment.formats.unknown import is_known, skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.results.history.review import ReviewItem
 from outlast._internal.review.catalog import all_checks
 from outlast._internal.review.rule import Problem, ReviewRule
 from outlast._internal.review.rules.deployment.shared import SYNTAX
+from outlast._internal.review.unknowns import with_unknown_values
 
 _RESTART: Final = "This setting needs a restart, standbys first."
 _RELOAD_POSTGRES: Final = "Then reload PostgreSQL."
@@ -51,13 +54,7 @@ Each key is matched against the start of "FORMAT KEY", such as "patroni bootstra
 
 def check_deployment(deployment: Deployment) -> dict[ReviewItem, Edit | None]:
     """Return what is wrong or risky in the user's files, each with its fix if it has one."""
-    # Skip a problem that has no file. It is about a file that Outlast generates for a lab, not one of the user's.
-    problems = [
-        (check.rule, problem)
-        for check in all_checks()
-        for problem in check.find(deployment)
-        if problem.at.file
-    ]
+    problems = list(_problems_in(with_unknown_values(deployment)))
     garbled = {problem.at.file for rule, problem in problems if rule.hides_others}
     unparsed = {
         (problem.at.file, problem.at.key) for rule, problem in problems if rule is SYNTAX and problem.at.key
@@ -70,8 +67,16 @@ def check_deployment(deployment: Deployment) -> dict[ReviewItem, Edit | None]:
         if rule is not SYNTAX and not problem.at and (problem.at.file, problem.at.key) in unparsed:
             continue  # The setting only seems to be missing, because its line has a syntax error.
         if reported.isdisjoint((at.file, at.line) for at in problem.unless_reported):
-            found.setdefault(item_of(rule, problem, deployment), problem.fix)
+            with skipping_unknown:
+                found.setdefault(item_of(rule, problem, deployment), problem.fix)
     return found
+
+
+def _problems_in(deployment: Deployment) -> Iterator[tuple[ReviewRule, Problem]]:
+    for check in all_checks():
+        with skipping_unknown:
+            # A problem without a file is about a file that Outlast generates for a lab, not one of the user's.
+            yield from ((check.rule, problem) for problem in check.find(deployment) if problem.at.file)
 
 
 def item_of(rule: ReviewRule, problem: Problem, deployment: Deployment) -> ReviewItem:
@@ -79,7 +84,9 @@ def item_of(rule: ReviewRule, problem: Problem, deployment: Deployment) -> Revie
     at = problem.at
     is_comparable = not rule.compares_files or deployment.certainly_has(at.file)
     is_certain = problem.is_certain and at.is_certain and is_comparable
-    value = (shown(at.value) or "empty") if at else "not set"
+    value = at.value
+    if is_known(at):
+        value = (shown(at.value) or "empty") if at else "not set"
     words = {"key": at.key, "value": value, **rule.usual_words, **problem.words}
     steps = [rule.correction.format(**words), *_rollout(rule, at)]
     return ReviewItem(

@@ -110,6 +110,11 @@ class Deployment:
         """Whether the files have been assigned to hosts."""
         return bool(self.stack.hosts)
 
+    def resolve_layout(self) -> None:
+        """Work out now, instead of on first use, which members the cluster has and how they reach each other."""
+        _ = self.nodes, self.haproxy, self.program_files, self.witness_hosts
+        _ = [local.dcs_endpoints for local in self.patroni.configs]
+
     def certainly_has(self, file: str) -> bool:
         """Return whether a file is known to belong to this cluster."""
         path = os.path.realpath(file)

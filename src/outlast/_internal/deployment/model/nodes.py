@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 
 
 @dataclass(eq=False, slots=True, kw_only=True)
@@ -13,6 +14,7 @@ class DatabaseNode:
     """A PostgreSQL server, as its manager's file describes it. A host or port that is not known is empty.
 
     Attributes:
+        name: In a review, this is an ``UnknownValue`` if the files do not determine it.
         manager: ``patroni``, ``repmgr`` or ``pgpool``.
         version: PostgreSQL's major version; see ``servers.major_version``.
         port_setting: The setting that tells the manager on which port to reach the server. None if the manager also
@@ -36,3 +38,14 @@ class DatabaseNode:
     may_lead: bool = True
     api_port: int | None = None
     api_has_tls: bool = False
+
+    @property
+    def label(self) -> str:
+        """What a message calls the node, even if its name is not known."""
+        with skipping_unknown:
+            return str(self.name)
+        return self.host or "a node"
+
+    def is_named(self, name: str) -> bool:
+        """Return whether the node certainly has this name."""
+        return isinstance(self.name, str) and self.name == name

@@ -12,6 +12,7 @@ from typing import Final
 from outlast._internal.deployment.commands import does_nothing
 from outlast._internal.deployment.formats.conf_units import as_boolean, as_number
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.unknown import is_known
 from outlast._internal.deployment.model.addresses import AddressBook
 from outlast._internal.deployment.model.conf_files import read_settings, settings_from
 from outlast._internal.deployment.model.nodes import DatabaseNode
@@ -141,7 +142,9 @@ class PgpoolInstance:
         """Return the settings such as ``hostname0`` that are not empty, by their number."""
         found = {}
         for name, setting in self.settings.entries.items():
-            if (suffix := re.fullmatch(rf"{key}([0-9]{{1,3}})", name)) and setting.text:
+            if (suffix := re.fullmatch(rf"{key}([0-9]{{1,3}})", name)) and (
+                not is_known(setting) or setting.text
+            ):
                 found[int(suffix[1])] = setting
         return dict(sorted(found.items()))
 

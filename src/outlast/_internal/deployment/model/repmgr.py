@@ -141,7 +141,7 @@ class RepmgrNode:
         digits = _INTEGER.match(self.connection.get("connect_timeout", ""))
         return int(digits[0]) if digits and int(digits[0]) > 0 else None
 
-    @property
+    @cached_property
     def is_witness(self) -> bool:
         """Whether the node seems to be a repmgr witness server.
 

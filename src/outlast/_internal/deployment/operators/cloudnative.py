@@ -12,6 +12,7 @@ from pydantic import JsonValue
 
 from outlast._internal.base.config.formats.base import Path
 from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.formats.unknown import UnknownValueError
 from outlast._internal.deployment.operators.cluster import (
     FailoverWait,
     OperatedCluster,
@@ -21,7 +22,7 @@ from outlast._internal.deployment.operators.cluster import (
 )
 from outlast._internal.deployment.operators.index import CLUSTER_NAME as CLUSTER_NAME
 from outlast._internal.deployment.operators.placement import NODE_KEY, PodSpread
-from outlast._internal.deployment.operators.resource import ResourceValues, UnknownValueError
+from outlast._internal.deployment.operators.resource import ResourceValues
 
 SYNCHRONOUS: Final = ("spec", "postgresql", "synchronous")
 OBJECT_STORE: Final = ("spec", "backup", "barmanObjectStore")

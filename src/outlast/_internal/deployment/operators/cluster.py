@@ -14,10 +14,11 @@ from pydantic import JsonValue
 from outlast._internal.base.config.formats.base import Path
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.unknown import UnknownValueError
 from outlast._internal.deployment.model.parameters import ServerParameters
 from outlast._internal.deployment.operators.index import ResourceIndex
 from outlast._internal.deployment.operators.placement import PodSpread
-from outlast._internal.deployment.operators.resource import ResourceValues, UnknownValueError, WrongTypeError
+from outlast._internal.deployment.operators.resource import ResourceValues, WrongTypeError
 
 _OPERATORS_OWN: Final = ("archive_mode", "archive_command", "restore_command", "synchronous_standby_names")
 """Parameters that operators usually set themselves or reject, so ``server_parameters`` leaves them out."""

@@ -15,6 +15,7 @@ from typing import Any, Final
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.formats.manifests import ManifestResource, data_of, documents_in
+from outlast._internal.deployment.formats.unknown import UnknownCause
 from outlast._internal.deployment.operators.files import read_manifest
 from outlast._internal.deployment.operators.patches import (
     EVERYTHING,
@@ -23,7 +24,7 @@ from outlast._internal.deployment.operators.patches import (
     patch_files,
     patches_of,
 )
-from outlast._internal.deployment.operators.resource import ResourceChange, UnknownCause, has_placeholder
+from outlast._internal.deployment.operators.resource import ResourceChange, has_placeholder
 
 KUSTOMIZATION_NAMES: Final = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 DEPLOYER_WORDS: Final = ("kustomize.toolkit.fluxcd.io", "argoproj.io")

@@ -11,26 +11,13 @@ from outlast._internal.base.config.formats.base import Path
 from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
 from outlast._internal.deployment.formats.manifests import ManifestResource
 from outlast._internal.deployment.formats.settings import MANIFEST, FileSetting
+from outlast._internal.deployment.formats.unknown import VARIABLE, UnknownCause, UnknownValueError
 
 _OTHER_PLACEHOLDER: Final = re.compile(r'<[^<>\n]+>|\{(?!\s*")[^{}\n]*\}|%(\(\w+\))?[sd]\b|^ENC\[|\$\{')
 """Matches placeholders such as ``<name>``, ``{name}`` and ``%s``, and SOPS-encrypted values, but no JSON object."""
 _QUANTITY: Final = re.compile(r"(\d{1,20}(?:\.\d+)?)(?:([kKMGTP])(i?))?")
 
 
-@dataclass(frozen=True, slots=True)
-class UnknownCause:
-    """Why a value is not known.
-
-    Attributes:
-        reason: The explanation for the report, such as "prod/kustomization.yaml may change the value".
-        overlay: The directory that Kustomize can render to show the value, or "".
-    """
-
-    reason: str
-    overlay: str = ""
-
-
-VARIABLE: Final = UnknownCause("a variable or a template fills in the value")
 FRAGMENT: Final = UnknownCause("this is only a part of a resource, such as a patch")
 
 
@@ -50,15 +37,6 @@ class ResourceChange:
         return (is_above or with_content) and all(
             changed == str(key) for changed, key in zip(self.path, path, strict=False)
         )
-
-
-class UnknownValueError(Exception):
-    """Raised when a review rule reads a value that the files do not determine. The rule's check stops there."""
-
-    def __init__(self, at: FileSetting, cause: UnknownCause) -> None:
-        super().__init__(at.key)
-        self.at = at
-        self.cause = cause
 
 
 class WrongTypeError(Exception):

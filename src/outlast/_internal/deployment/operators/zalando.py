@@ -15,10 +15,11 @@ from pydantic import JsonValue
 from outlast._internal.base.config.formats.base import Path
 from outlast._internal.deployment.formats.conf_units import as_boolean
 from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.formats.unknown import UnknownCause, UnknownValueError
 from outlast._internal.deployment.operators.cluster import StatedNumber, WalArchive
 from outlast._internal.deployment.operators.patroni import SYNCHRONOUS_KEYS, PatroniOperatedCluster
 from outlast._internal.deployment.operators.placement import NODE_KEY, PodSpread
-from outlast._internal.deployment.operators.resource import ResourceValues, UnknownCause, UnknownValueError
+from outlast._internal.deployment.operators.resource import ResourceValues
 
 _NO_CONFIGURATION: Final = UnknownCause("the files do not have exactly one configuration of the operator")
 _BUCKET_OPTIONS: Final = ("wal_s3_bucket", "wal_gs_bucket", "wal_az_storage_account")

@@ -7,10 +7,11 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
+from outlast._internal.deployment.formats.unknown import UnknownValueError
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.operators.cloudnative import CloudNativeCluster
 from outlast._internal.deployment.operators.cluster import OperatedCluster
-from outlast._internal.deployment.operators.resource import UnknownValueError, WrongTypeError
+from outlast._internal.deployment.operators.resource import WrongTypeError
 from outlast._internal.review.catalog import all_checks
 from outlast._internal.review.rule import Problem, RuleExample
 

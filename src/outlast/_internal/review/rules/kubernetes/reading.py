@@ -10,10 +10,11 @@ from typing import Final
 from outlast._internal.base.wording import joined, plural
 from outlast._internal.deployment.formats.hba import REPLICATION, include_of, parse_rule
 from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.formats.unknown import UnknownCause, UnknownValueError
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.operators.cluster import OperatedCluster
 from outlast._internal.deployment.operators.crunchy import CrunchyCluster
-from outlast._internal.deployment.operators.resource import UnknownCause, UnknownValueError, WrongTypeError
+from outlast._internal.deployment.operators.resource import WrongTypeError
 from outlast._internal.deployment.operators.zalando import ZalandoCluster
 from outlast._internal.review.rule import Problem, ReviewRule
 from outlast._internal.review.rules.kubernetes.checks import ManifestCheck, manifest_example, obstacles

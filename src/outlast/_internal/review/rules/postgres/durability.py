@@ -14,6 +14,7 @@ from outlast._internal.review.rules.deployment.shared import (
     NO_SPARE_SYNC_STANDBY,
     SPARE_STANDBY_FIRST,
 )
+from outlast._internal.review.subjects import each_server
 
 
 @ReviewRule(
@@ -27,11 +28,11 @@ from outlast._internal.review.rules.deployment.shared import (
     source="PostgreSQL manual, fsync",
     example=RuleExample(cluster="repmgr", files="postgresql.conf", bad="fsync = off", good="fsync = on"),
 )
-def check_fsync(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_fsync(server: ServerParameters) -> Iterator[Problem]:
     """Report servers that have ``fsync`` off."""
-    for server in deployment.parameter_sets:
-        if server.boolean("fsync") is False:
-            yield Problem(server["fsync"], fix=server["fsync"].set_to("on"))
+    if server.boolean("fsync") is False:
+        yield Problem(server["fsync"], fix=server["fsync"].set_to("on"))
 
 
 @ReviewRule(
@@ -68,11 +69,11 @@ def check_full_page_writes(deployment: Deployment) -> Iterator[Problem]:
 
 
 @COMMIT_SKIPS_STANDBY
-def check_commit_waits_for_standby(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_commit_waits_for_standby(server: ServerParameters) -> Iterator[Problem]:
     """Report servers that have synchronous standbys but whose ``synchronous_commit`` does not wait for them."""
-    for server in deployment.parameter_sets:
-        if server.is_synchronous and server.choice("synchronous_commit") in ("local", "off"):
-            yield Problem(server["synchronous_commit"], fix=server["synchronous_commit"].set_to("on"))
+    if server.is_synchronous and server.choice("synchronous_commit") in ("local", "off"):
+        yield Problem(server["synchronous_commit"], fix=server["synchronous_commit"].set_to("on"))
 
 
 @ReviewRule(
@@ -91,11 +92,11 @@ def check_commit_waits_for_standby(deployment: Deployment) -> Iterator[Problem]:
         good="synchronous_commit = on",
     ),
 )
-def check_commit_waits_for_disk(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_commit_waits_for_disk(server: ServerParameters) -> Iterator[Problem]:
     """Report ``synchronous_commit = off`` on asynchronous servers. The rule commit-skips-standby covers the others."""
-    for server in deployment.parameter_sets:
-        if not server.is_synchronous and server.choice("synchronous_commit") == "off":
-            yield Problem(server["synchronous_commit"])
+    if not server.is_synchronous and server.choice("synchronous_commit") == "off":
+        yield Problem(server["synchronous_commit"])
 
 
 @ReviewRule(
@@ -114,11 +115,11 @@ def check_commit_waits_for_disk(deployment: Deployment) -> Iterator[Problem]:
         good="synchronous_standby_names = 'ANY 1 (*)'\nsynchronous_commit = on",
     ),
 )
-def check_commit_is_flushed(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_commit_is_flushed(server: ServerParameters) -> Iterator[Problem]:
     """Report ``synchronous_commit = remote_write``. A standby then confirms WAL that is only in its page cache."""
-    for server in deployment.parameter_sets:
-        if server.is_synchronous and server.choice("synchronous_commit") == "remote_write":
-            yield Problem(server["synchronous_commit"])
+    if server.is_synchronous and server.choice("synchronous_commit") == "remote_write":
+        yield Problem(server["synchronous_commit"])
 
 
 @ReviewRule(
@@ -138,16 +139,16 @@ def check_commit_is_flushed(deployment: Deployment) -> Iterator[Problem]:
         "max_standby_streaming_delay = 3s",
     ),
 )
-def check_commit_waits_for_readers(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_commit_waits_for_readers(server: ServerParameters) -> Iterator[Problem]:
     """Report ``synchronous_commit = remote_apply`` if ``max_standby_streaming_delay`` is 10 s or more, or unlimited.
 
     A query on the standby can then block WAL replay for that long, and commits wait for the replay.
     """
-    for server in deployment.parameter_sets:
-        delay_s = server.seconds("max_standby_streaming_delay")
-        waits_for_replay = server.is_synchronous and server.choice("synchronous_commit") == "remote_apply"
-        if waits_for_replay and delay_s is not None and not 0 <= delay_s < 10:
-            yield Problem(server["synchronous_commit"])
+    delay_s = server.seconds("max_standby_streaming_delay")
+    waits_for_replay = server.is_synchronous and server.choice("synchronous_commit") == "remote_apply"
+    if waits_for_replay and delay_s is not None and not 0 <= delay_s < 10:
+        yield Problem(server["synchronous_commit"])
 
 
 @ReviewRule(
@@ -214,7 +215,7 @@ def check_standby_names(deployment: Deployment) -> Iterator[Problem]:
     nodes = [node for node in deployment.nodes if node.manager == "repmgr"]
     if len(nodes) < 2 or deployment.node_count != len(deployment.repmgr_nodes):
         return
-    known = {"*", *(node.name.lower() for node in nodes)}
+    known = {"*", *(str(node.name).lower() for node in nodes)}
     for server in map(ServerParameters.of, nodes):
         listed = standby_names(server.string("synchronous_standby_names")).names
         if unknown := sorted(name for name in listed if name.lower() not in known):
@@ -237,11 +238,11 @@ def check_standby_names(deployment: Deployment) -> Iterator[Problem]:
         good="zero_damaged_pages = off",
     ),
 )
-def check_damaged_pages(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_damaged_pages(server: ServerParameters) -> Iterator[Problem]:
     """Report ``zero_damaged_pages = on``, which is meant only for salvaging data in a single session."""
-    for server in deployment.parameter_sets:
-        if server.boolean("zero_damaged_pages"):
-            yield Problem(server["zero_damaged_pages"])
+    if server.boolean("zero_damaged_pages"):
+        yield Problem(server["zero_damaged_pages"])
 
 
 @ReviewRule(
@@ -260,11 +261,11 @@ def check_damaged_pages(deployment: Deployment) -> Iterator[Problem]:
         good="ignore_checksum_failure = off",
     ),
 )
-def check_checksum_failures(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_checksum_failures(server: ServerParameters) -> Iterator[Problem]:
     """Report ``ignore_checksum_failure = on``, which is meant only for salvaging data in a single session."""
-    for server in deployment.parameter_sets:
-        if server.boolean("ignore_checksum_failure"):
-            yield Problem(server["ignore_checksum_failure"])
+    if server.boolean("ignore_checksum_failure"):
+        yield Problem(server["ignore_checksum_failure"])
 
 
 @ReviewRule(
@@ -281,11 +282,11 @@ def check_checksum_failures(deployment: Deployment) -> Iterator[Problem]:
     ),
     needs_restart=True,
 )
-def check_sync_retry(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_sync_retry(server: ServerParameters) -> Iterator[Problem]:
     """Report ``data_sync_retry = on``.
 
     The kernel may drop the data after a failed fsync, so a retry falsely succeeds.
     """
-    for server in deployment.parameter_sets:
-        if server.boolean("data_sync_retry"):
-            yield Problem(server["data_sync_retry"])
+    if server.boolean("data_sync_retry"):
+        yield Problem(server["data_sync_retry"])

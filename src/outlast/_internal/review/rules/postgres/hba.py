@@ -11,8 +11,10 @@ from outlast._internal.deployment.formats.hba_editing import repair_rule
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.model.admission import parse_hba, refusal, remote_refusal
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.parameters import ServerParameters
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.subjects import each_node
 
 _LAST_WITH_OLD_OPTIONS: Final = 13
 """The last PostgreSQL version that accepts ``clientcert=1``."""
@@ -41,7 +43,7 @@ def _refused_logins(deployment: Deployment, purpose: str) -> Iterator[Problem]:
         if login is None or client.host == "localhost":
             continue
         words = {
-            "node": client.name,
+            "node": client.label,
             "host": client.host or "or any other host",
             "database": login[0],
             "user": login[1] or "its user",
@@ -201,12 +203,12 @@ def check_clients(deployment: Deployment) -> Iterator[Problem]:
         good="host all reports 10.1.0.0/24 md5",
     ),
 )
-def check_tls(deployment: Deployment) -> Iterator[Problem]:
+@each_node
+def check_tls(node: DatabaseNode) -> Iterator[Problem]:
     """Report a node's first ``hostssl`` rule if ``ssl`` is off. Enabling ``ssl`` would fix all such rules."""
-    for node in deployment.nodes:
-        needing = [at for at, rule in parse_hba(node.hba, node.version).rules if rule.kind == "hostssl"]
-        if needing and not ServerParameters.of(node).boolean("ssl"):
-            yield Problem(needing[0])
+    needing = [at for at, rule in parse_hba(node.hba, node.version).rules if rule.kind == "hostssl"]
+    if needing and not ServerParameters.of(node).boolean("ssl"):
+        yield Problem(needing[0])
 
 
 @ReviewRule(
@@ -226,15 +228,15 @@ def check_tls(deployment: Deployment) -> Iterator[Problem]:
         given=[("pg_hba.conf", "md5", "scram-sha-256")],
     ),
 )
-def check_scram(deployment: Deployment) -> Iterator[Problem]:
+@each_node
+def check_scram(node: DatabaseNode) -> Iterator[Problem]:
     """Report md5 ``password_encryption`` if pg_hba requires SCRAM. Before PostgreSQL 14, ``on`` also meant md5."""
-    for node in deployment.nodes:
-        methods = {rule.method for _, rule in parse_hba(node.hba, node.version).rules}
-        if "scram-sha-256" in methods and ServerParameters.of(node).choice("password_encryption") in (
-            "md5",
-            "on",
-        ):
-            yield Problem(node.parameters["password_encryption"])
+    methods = {rule.method for _, rule in parse_hba(node.hba, node.version).rules}
+    if "scram-sha-256" in methods and ServerParameters.of(node).choice("password_encryption") in (
+        "md5",
+        "on",
+    ):
+        yield Problem(node.parameters["password_encryption"])
 
 
 @ReviewRule(
@@ -253,9 +255,9 @@ def check_scram(deployment: Deployment) -> Iterator[Problem]:
         good="host replication repmgr 10.0.0.0/24 md5",
     ),
 )
-def check_ident(deployment: Deployment) -> Iterator[Problem]:
+@each_node
+def check_ident(node: DatabaseNode) -> Iterator[Problem]:
     """Report replication rules that use ident for connections from other hosts."""
-    for node in deployment.nodes:
-        for at, rule in parse_hba(node.hba, node.version).rules:
-            if rule.method == "ident" and REPLICATION in rule.databases and not rule.is_local:
-                yield Problem(at)
+    for at, rule in parse_hba(node.hba, node.version).rules:
+        if rule.method == "ident" and REPLICATION in rule.databases and not rule.is_local:
+            yield Problem(at)

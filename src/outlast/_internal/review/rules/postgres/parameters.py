@@ -5,15 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast._internal.deployment.formats.conf import has_placeholder
 from outlast._internal.deployment.formats.settings import MANIFEST
 from outlast._internal.deployment.formats.standby_names import is_valid_list
+from outlast._internal.deployment.formats.unknown import is_known
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.parameter_types import is_newer_than_table, parameter_types
 from outlast._internal.deployment.model.parameters import ServerParameters
 from outlast._internal.review.comparing import closest
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import LISTEN_ADDRESS, SYNTAX
+from outlast._internal.review.subjects import each_node, each_server
 
 _FORMER_NAMES: Final = ("sort_mem", "vacuum_mem", "ssl_ecdh_curve")
 """Obsolete parameter names that PostgreSQL still accepts as aliases. Source: map_old_guc_names in guc.c."""
@@ -78,18 +80,18 @@ def check_names(deployment: Deployment) -> Iterator[Problem]:
         cluster="repmgr", files="postgresql.conf", bad="shared_buffers = 1gb", good="shared_buffers = 1GB"
     ),
 )
-def check_values(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_values(server: ServerParameters) -> Iterator[Problem]:
     """Report values that have the wrong type for their parameter or are out of range."""
-    for server in deployment.parameter_sets:
-        for name, at in server.settings.entries.items():
-            if at and not has_placeholder(str(at.value)) and (expected := _objection(server, name)):
-                is_certain = at.kind == "postgresql" and not is_newer_than_table(server.version)
-                effect = "Patroni drops or adjusts such a value, or else the server does not start."
-                if at.kind == "postgresql":
-                    effect = "The server does not start with it."
-                elif at.kind == MANIFEST:
-                    effect = "The operator rejects or drops such a value, or else the server does not start."
-                yield Problem(at, {"expected": expected, "effect": effect}, is_certain=is_certain)
+    for name, at in server.settings.entries.items():
+        if at and is_known(at) and (expected := _objection(server, name)):
+            is_certain = at.kind == "postgresql" and not is_newer_than_table(server.version)
+            effect = "Patroni drops or adjusts such a value, or else the server does not start."
+            if at.kind == "postgresql":
+                effect = "The server does not start with it."
+            elif at.kind == MANIFEST:
+                effect = "The operator rejects or drops such a value, or else the server does not start."
+            yield Problem(at, {"expected": expected, "effect": effect}, is_certain=is_certain)
 
 
 def _objection(server: ServerParameters, name: str) -> str:
@@ -132,13 +134,13 @@ def check_listen_addresses(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(cluster="repmgr", files="postgresql.conf", bad="port = 5433", good="port = 5432"),
     needs_restart=True,
 )
-def check_port(deployment: Deployment) -> Iterator[Problem]:
+@each_node
+def check_port(node: DatabaseNode) -> Iterator[Problem]:
     """Report a port on which PostgreSQL and its manager disagree. Both files are reported, as either may be wrong."""
-    for node in deployment.nodes:
-        listening = ServerParameters.of(node).number("port")
-        if node.port_setting is not None and node.port and listening not in (None, node.port):
-            for at in (node.parameters["port"], node.port_setting):
-                yield Problem(at, {"listening": listening, "port": node.port})
+    listening = ServerParameters.of(node).number("port")
+    if node.port_setting is not None and node.port and listening not in (None, node.port):
+        for at in (node.parameters["port"], node.port_setting):
+            yield Problem(at, {"listening": listening, "port": node.port})
 
 
 @ReviewRule(
@@ -155,12 +157,12 @@ def check_port(deployment: Deployment) -> Iterator[Problem]:
     ),
     needs_restart=True,
 )
-def check_connections(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_connections(server: ServerParameters) -> Iterator[Problem]:
     """Report a ``max_connections`` below 20, which leaves little room for superusers and monitoring tools."""
-    for server in deployment.parameter_sets:
-        count = server.number("max_connections")
-        if count is not None and count < 20:
-            yield Problem(server["max_connections"])
+    count = server.number("max_connections")
+    if count is not None and count < 20:
+        yield Problem(server["max_connections"])
 
 
 @ReviewRule(
@@ -178,11 +180,11 @@ def check_connections(deployment: Deployment) -> Iterator[Problem]:
         good="default_transaction_read_only = off",
     ),
 )
-def check_read_only(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_read_only(server: ServerParameters) -> Iterator[Problem]:
     """Report ``default_transaction_read_only = on``. A standby does not need it, and a promotion does not clear it."""
-    for server in deployment.parameter_sets:
-        if server.boolean("default_transaction_read_only"):
-            yield Problem(server["default_transaction_read_only"])
+    if server.boolean("default_transaction_read_only"):
+        yield Problem(server["default_transaction_read_only"])
 
 
 _SOCKETS: Final = "unix_socket_directories"
@@ -210,12 +212,12 @@ def _socket_directories(server: ServerParameters) -> list[str]:
     ),
     needs_restart=True,
 )
-def check_only_socket(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_only_socket(server: ServerParameters) -> Iterator[Problem]:
     """Report a server whose only socket directory is ``.``, which PostgreSQL resolves to the data directory."""
-    for server in deployment.parameter_sets:
-        directories = _socket_directories(server)
-        if len(directories) == 1 and directories[0] in _DATA_DIRECTORY:
-            yield Problem(server[_SOCKETS], fix=server[_SOCKETS].set_to("/var/run/postgresql"))
+    directories = _socket_directories(server)
+    if len(directories) == 1 and directories[0] in _DATA_DIRECTORY:
+        yield Problem(server[_SOCKETS], fix=server[_SOCKETS].set_to("/var/run/postgresql"))
 
 
 @ReviewRule(
@@ -235,12 +237,12 @@ def check_only_socket(deployment: Deployment) -> Iterator[Problem]:
     ),
     needs_restart=True,
 )
-def check_extra_socket(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_extra_socket(server: ServerParameters) -> Iterator[Problem]:
     """Report ``.`` among several socket directories.
 
     No fix is offered, because replacing the list would remove directories that clients may rely on.
     """
-    for server in deployment.parameter_sets:
-        directories = _socket_directories(server)
-        if len(directories) > 1 and any(directory in _DATA_DIRECTORY for directory in directories):
-            yield Problem(server[_SOCKETS])
+    directories = _socket_directories(server)
+    if len(directories) > 1 and any(directory in _DATA_DIRECTORY for directory in directories):
+        yield Problem(server[_SOCKETS])

@@ -34,7 +34,7 @@ def _nodes_beside(pooler: PgbouncerConfig, deployment: Deployment) -> list[Datab
 
 def _is_placed(pooler: PgbouncerConfig, deployment: Deployment) -> bool:
     """Return whether a pooler's host is known from the path of its file, as opposed to being inferred."""
-    names = [pooler.host_name, *(node.name for node in _nodes_beside(pooler, deployment))]
+    names = [pooler.host_name, *(node.label for node in _nodes_beside(pooler, deployment))]
     is_named = any(name and re.search(rf"\b{re.escape(name)}\b", pooler.file.file) for name in names)
     return deployment.stack.is_by_host or is_named
 
@@ -138,13 +138,13 @@ def _fixed_host_words(database: PooledDatabase, node: DatabaseNode, deployment: 
     """
     for call in deployment.script_calls:
         if call.script and PurePath(database.at.file).name in code_of(call.script.text):
-            target = f"{node.name}, unless {call.at.text} rewrites it"
+            target = f"{node.label}, unless {call.at.text} rewrites it"
             return {
-                "node": node.name,
+                "node": node.label,
                 "target": target,
                 "change": "a change of primary that does not run that script",
             }
-    return {"node": node.name, "target": f"always {node.name}"}
+    return {"node": node.label, "target": f"always {node.label}"}
 
 
 @ReviewRule(
@@ -211,7 +211,7 @@ def check_ports(deployment: Deployment) -> Iterator[Problem]:
             if _has_wrong_port(database, pooler, deployment):
                 node = _nodes_beside(pooler, deployment)[0]
                 is_certain = is_cut_off and not database.is_named_for_reads
-                yield Problem(database.at, {"node": node.name, "port": node.port}, is_certain=is_certain)
+                yield Problem(database.at, {"node": node.label, "port": node.port}, is_certain=is_certain)
 
 
 def _uses_node_port(pooler: PgbouncerConfig, deployment: Deployment) -> bool:

@@ -10,6 +10,7 @@ from typing import Final
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.parameters import ServerParameters
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.subjects import each_server
 
 _STANDBY_LIMITS: Final = (
     "max_connections",
@@ -36,16 +37,16 @@ _SLOT_LIMIT_MIN_MB: Final = 200
     ),
     needs_restart=True,
 )
-def check_wal_level(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_wal_level(server: ServerParameters) -> Iterator[Problem]:
     """Report ``wal_level = minimal``, except under Patroni, which ignores that value.
 
     For 9.x, the fix sets ``hot_standby`` instead of ``replica``. ``replica`` exists only from 9.6, which still
     accepts the old name.
     """
-    for server in deployment.parameter_sets:
-        if not server.has_patroni and server.choice("wal_level") == "minimal":
-            level = "hot_standby" if server.is_older_than(10) else "replica"
-            yield Problem(server["wal_level"], {"level": level}, server["wal_level"].set_to(level))
+    if not server.has_patroni and server.choice("wal_level") == "minimal":
+        level = "hot_standby" if server.is_older_than(10) else "replica"
+        yield Problem(server["wal_level"], {"level": level}, server["wal_level"].set_to(level))
 
 
 @ReviewRule(
@@ -86,11 +87,11 @@ def check_wal_senders(deployment: Deployment) -> Iterator[Problem]:
     ),
     needs_restart=True,
 )
-def check_spare_wal_senders(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_spare_wal_senders(server: ServerParameters) -> Iterator[Problem]:
     """Report a ``max_wal_senders`` of 2 or 3. Lower values are left to the rule no-wal-senders."""
-    for server in deployment.parameter_sets:
-        if server.number("max_wal_senders") in (2, 3):
-            yield Problem(server["max_wal_senders"])
+    if server.number("max_wal_senders") in (2, 3):
+        yield Problem(server["max_wal_senders"])
 
 
 @ReviewRule(
@@ -109,14 +110,14 @@ def check_spare_wal_senders(deployment: Deployment) -> Iterator[Problem]:
     ),
     needs_restart=True,
 )
-def check_slots(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_slots(server: ServerParameters) -> Iterator[Problem]:
     """Report a ``max_replication_slots`` below 3. By default, pg_basebackup takes a temporary slot of its own."""
-    for server in deployment.parameter_sets:
-        at, slots = server["max_replication_slots"], server.number("max_replication_slots")
-        if slots == 0 and not server.has_patroni:
-            yield Problem(at, unless_reported=[at])  # the more specific rule repmgr-no-slots takes priority
-        elif slots in (0, 1, 2):
-            yield Problem(at)
+    at, slots = server["max_replication_slots"], server.number("max_replication_slots")
+    if slots == 0 and not server.has_patroni:
+        yield Problem(at, unless_reported=[at])  # the more specific rule repmgr-no-slots takes priority
+    elif slots in (0, 1, 2):
+        yield Problem(at)
 
 
 @ReviewRule(
@@ -132,11 +133,11 @@ def check_slots(deployment: Deployment) -> Iterator[Problem]:
     ),
     needs_restart=True,
 )
-def check_hot_standby(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_hot_standby(server: ServerParameters) -> Iterator[Problem]:
     """Report ``hot_standby = off``, except under Patroni, which ignores that value."""
-    for server in deployment.parameter_sets:
-        if not server.has_patroni and server.boolean("hot_standby") is False:
-            yield Problem(server["hot_standby"], fix=server["hot_standby"].set_to("on"))
+    if not server.has_patroni and server.boolean("hot_standby") is False:
+        yield Problem(server["hot_standby"], fix=server["hot_standby"].set_to("on"))
 
 
 @ReviewRule(
@@ -153,17 +154,17 @@ def check_hot_standby(deployment: Deployment) -> Iterator[Problem]:
     ),
     needs_restart=True,
 )
-def check_hints(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_hints(server: ServerParameters) -> Iterator[Problem]:
     """Report servers with ``wal_log_hints`` off.
 
     Servers under Patroni are skipped, because Patroni turns it on by default, and a separate rule covers them.
     """
-    for server in deployment.parameter_sets:
-        # PostgreSQL 9.3 lacks the parameter, and the review does not tell the 9.x releases apart. A 9.x server is
-        # therefore checked only if a file sets the parameter.
-        is_available = bool(server["wal_log_hints"]) or not server.is_older_than(10)
-        if is_available and not server.has_patroni and server.boolean("wal_log_hints") is False:
-            yield Problem(server["wal_log_hints"])
+    # PostgreSQL 9.3 lacks the parameter, and the review does not tell the 9.x releases apart. A 9.x server is
+    # therefore checked only if a file sets the parameter.
+    is_available = bool(server["wal_log_hints"]) or not server.is_older_than(10)
+    if is_available and not server.has_patroni and server.boolean("wal_log_hints") is False:
+        yield Problem(server["wal_log_hints"])
 
 
 @ReviewRule(
@@ -183,12 +184,12 @@ def check_hints(deployment: Deployment) -> Iterator[Problem]:
         good="max_slot_wal_keep_size = 20GB",
     ),
 )
-def check_small_slot_limit(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_small_slot_limit(server: ServerParameters) -> Iterator[Problem]:
     """Report a ``max_slot_wal_keep_size`` so small that a slot may be invalidated while its standby restarts."""
-    for server in deployment.parameter_sets:
-        limit_mb = server.number("max_slot_wal_keep_size")
-        if limit_mb is not None and 0 <= limit_mb < _SLOT_LIMIT_MIN_MB:
-            yield Problem(server["max_slot_wal_keep_size"])
+    limit_mb = server.number("max_slot_wal_keep_size")
+    if limit_mb is not None and 0 <= limit_mb < _SLOT_LIMIT_MIN_MB:
+        yield Problem(server["max_slot_wal_keep_size"])
 
 
 @ReviewRule(
@@ -207,11 +208,11 @@ def check_small_slot_limit(deployment: Deployment) -> Iterator[Problem]:
         good="max_slot_wal_keep_size = 20GB",
     ),
 )
-def check_no_slot_limit(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_no_slot_limit(server: ServerParameters) -> Iterator[Problem]:
     """Report an explicit ``max_slot_wal_keep_size = -1``. The default is skipped, as the cluster may have no slots."""
-    for server in deployment.parameter_sets:
-        if server["max_slot_wal_keep_size"] and server.number("max_slot_wal_keep_size") == -1:
-            yield Problem(server["max_slot_wal_keep_size"])
+    if server["max_slot_wal_keep_size"] and server.number("max_slot_wal_keep_size") == -1:
+        yield Problem(server["max_slot_wal_keep_size"])
 
 
 @ReviewRule(
@@ -247,7 +248,7 @@ def _compared_servers(deployment: Deployment, name: str) -> dict[str, ServerPara
         return {}
     if deployment.is_placed:
         return {
-            node.name: ServerParameters.of(node) for node in deployment.nodes if node.parameters.root.file
+            node.label: ServerParameters.of(node) for node in deployment.nodes if node.parameters.root.file
         }
     # The files are not assigned to nodes, so a file may be only a part of a server's configuration. Another part
     # could override a default. Compare only the values that a file sets explicitly.
@@ -308,12 +309,12 @@ def check_apply_delay(deployment: Deployment) -> Iterator[Problem]:
     ),
     needs_restart=True,
 )
-def check_timeline(deployment: Deployment) -> Iterator[Problem]:
+@each_server
+def check_timeline(server: ServerParameters) -> Iterator[Problem]:
     """Report a ``recovery_target_timeline`` that keeps a standby from following the new timeline of a promotion.
 
     Servers under Patroni are skipped, because Patroni sets this parameter itself.
     """
-    for server in deployment.parameter_sets:
-        timeline = server.string("recovery_target_timeline")
-        if not server.has_patroni and re.fullmatch(r"current|[0-9]+|0x[0-9a-fA-F]+", timeline):
-            yield Problem(server["recovery_target_timeline"])
+    timeline = server.string("recovery_target_timeline")
+    if not server.has_patroni and re.fullmatch(r"current|[0-9]+|0x[0-9a-fA-F]+", timeline):
+        yield Problem(server["recovery_target_timeline"])

@@ -7,8 +7,10 @@ from typing import Final
 
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.parameters import ServerParameters
+from outlast._internal.deployment.model.patroni import PatroniNode
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import SLOTS_UNLIMITED
+from outlast._internal.review.subjects import each_patroni
 
 _SLOT_LIMIT_SINCE: Final = 13
 _LOGICAL: Final = ("postgresql.conf", "wal_level = replica", "wal_level = logical")
@@ -82,12 +84,12 @@ def check_logical_slots(deployment: Deployment) -> Iterator[Problem]:
     ),
     is_trade_off=True,
 )
-def check_restore_command(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_restore_command(node: PatroniNode) -> Iterator[Problem]:
     """Report a Patroni node that archives WAL but has no ``restore_command``.
 
     The finding is suppressed if another rule reports the ``archive_command`` itself.
     """
-    for node in deployment.patroni.nodes:
-        server = ServerParameters.of(node)
-        if server.archives and server["archive_command"] and not node.restore_command.text:
-            yield Problem(server["archive_mode"], unless_reported=[server["archive_command"]])
+    server = ServerParameters.of(node)
+    if server.archives and server["archive_command"] and not node.restore_command.text:
+        yield Problem(server["archive_mode"], unless_reported=[server["archive_command"]])

@@ -96,7 +96,7 @@ def check_partial_archiving(deployment: Deployment) -> Iterator[Problem]:
         if server.choice("archive_mode") != "off" or "bootstrap" in (mode or theirs).path:
             continue
         if server.settings.entries:
-            yield Problem(mode, {"node": node.name, "other": other.name}, is_certain=bool(mode))
+            yield Problem(mode, {"node": node.label, "other": other.label}, is_certain=bool(mode))
 
 
 @ReviewRule(
@@ -142,7 +142,7 @@ def check_partly_discarded(deployment: Deployment) -> Iterator[Problem]:
         command_at, theirs = node.parameters["archive_command"], storing[0].parameters["archive_command"]
         # Skip a difference between Patroni's bootstrap sections: only one node's section takes effect, for all nodes.
         if "bootstrap" not in command_at.path or "bootstrap" not in theirs.path:
-            yield Problem(command_at, {"node": node.name, "other": storing[0].name})
+            yield Problem(command_at, {"node": node.label, "other": storing[0].label})
 
 
 @ReviewRule(

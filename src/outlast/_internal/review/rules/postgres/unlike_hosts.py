@@ -160,7 +160,7 @@ def check_admitted_clients(deployment: Deployment) -> Iterator[Problem]:
             for login, host in _sample_clients(rule, deployment):
                 refused = refusal(node, login, host, deployment.addresses)
                 if refused and not refusal(other, login, host, deployment.addresses):
-                    words = {"node": node.name, "other": other.name, "line": f"{at.file}:{at.line}"}
+                    words = {"node": node.label, "other": other.label, "line": f"{at.file}:{at.line}"}
                     problems.setdefault(node.host, Problem(refused[0], words))
     yield from problems.values()
 

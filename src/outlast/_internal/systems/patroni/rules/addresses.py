@@ -74,7 +74,7 @@ def check_shared_address(deployment: Deployment) -> Iterator[Problem]:
     for address in _flawed(deployment, AddressFlaw.SHARED):
         fix = _set(address.connect, f"{address.own_host}:{address.written_port}")
         yield Problem(address.connect, {"other": address.twin.file if address.twin else ""}, fix)
-    named = {node.local.name.text: node for node in deployment.patroni.nodes}
+    named = {node.label: node for node in deployment.patroni.nodes}
     yield from repeated(
         replace(node.address.connect, value=f"{node.host}:{node.port}")
         for node in named.values()
@@ -229,7 +229,7 @@ def check_allowlist(deployment: Deployment) -> Iterator[Problem]:
             ]
         except ValueError:
             continue  # a host name could resolve to any address
-        others = [other.host for other in nodes if other.name != node.name and is_address(other.host)]
+        others = [other.host for other in nodes if other.label != node.label and is_address(other.host)]
         for host in others:
             if allowed and not any(ip_address(host) in network for network in allowed):
                 yield Problem(api["allowlist"], {"host": host})

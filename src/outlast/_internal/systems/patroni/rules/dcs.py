@@ -15,6 +15,7 @@ from outlast._internal.deployment.model.patroni_local import DcsEndpoint
 from outlast._internal.deployment.model.stores import PEER_PORTS, VoterList
 from outlast._internal.review.comparing import differing
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.subjects import each_patroni
 
 ALL_ENDPOINTS: Final = "  hosts: 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379"
 _SECTION: Final = f"etcd3:\n{ALL_ENDPOINTS}"
@@ -83,7 +84,7 @@ def _weak_quorum(
     vital = sorted(host for host, count in Counter(hosts).items() if (count if host else 1) > spare)
     if not vital:
         return
-    nodes = [node.name for node in deployment.patroni.nodes if node.host and node.host in vital]
+    nodes = [node.label for node in deployment.patroni.nodes if node.host and node.host in vital]
     # A DCS with one member on a dedicated host may be a deliberate trade-off, so the finding is uncertain.
     # Patroni's failsafe_mode can keep the primary up while that member is down.
     is_certain = is_complete and "localhost" not in vital and (bool(nodes) or len(hosts) > 1)
@@ -225,16 +226,16 @@ def check_shared_endpoints(deployment: Deployment) -> Iterator[Problem]:
         cluster="patroni", files="db*.yml", bad=ALL_ENDPOINTS.replace("2379", "2380"), good=ALL_ENDPOINTS
     ),
 )
-def check_client_port(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_client_port(node: PatroniNode) -> Iterator[Problem]:
     """Report a DCS endpoint with a peer port instead of a client port.
 
     Patroni's built-in Raft is exempt, because there the nodes themselves are the peers.
     """
-    for node in deployment.patroni.nodes:
-        if node.local.dcs_kind != "raft":
-            yield from (
-                Problem(endpoint.at) for endpoint in stated_endpoints(node) if endpoint.port in PEER_PORTS
-            )
+    if node.local.dcs_kind != "raft":
+        yield from (
+            Problem(endpoint.at) for endpoint in stated_endpoints(node) if endpoint.port in PEER_PORTS
+        )
 
 
 @ReviewRule(

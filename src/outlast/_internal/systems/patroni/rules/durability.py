@@ -6,7 +6,6 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
 from outlast._internal.deployment.formats.patroni import parse_bool
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni import PatroniNode
@@ -19,6 +18,7 @@ from outlast._internal.review.rules.deployment.shared import (
     NO_SPARE_SYNC_STANDBY,
     SPARE_STANDBY_FIRST,
 )
+from outlast._internal.review.subjects import each_dynamic, each_patroni
 from outlast._internal.systems.patroni.rules.examples import (
     ASYNCHRONOUS,
     dynamic_example,
@@ -94,13 +94,12 @@ def check_asynchronous(deployment: Deployment) -> Iterator[Problem]:
         good="    synchronous_mode: true",
     ),
 )
-def check_sync_value(deployment: Deployment) -> Iterator[Problem]:
+@each_dynamic
+def check_sync_value(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
     """Report an invalid ``synchronous_mode``, which Patroni silently treats as off."""
-    for dynamic in deployment.patroni.reviewed_dynamics:
-        mode = dynamic.settings["synchronous_mode"]
-        is_word = re.fullmatch(r"[\w -]+", mode.text) and not ANY_PLACEHOLDER.search(mode.text)
-        if is_word and parse_bool(mode.value) is None and mode.word != "quorum":
-            yield Problem(mode, fix=mode.set_to(True))
+    mode = dynamic.settings["synchronous_mode"]
+    if mode.text and parse_bool(mode.value) is None and mode.word != "quorum":
+        yield Problem(mode, fix=mode.set_to(True))
 
 
 @ReviewRule(
@@ -170,11 +169,11 @@ def check_strict(deployment: Deployment) -> Iterator[Problem]:
         good="    synchronous_mode: true",
     ),
 )
-def check_quorum(deployment: Deployment) -> Iterator[Problem]:
+@each_dynamic
+def check_quorum(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
     """Report quorum commit, which can lose writes. The drills listed in ``consequence`` above demonstrate this."""
-    for dynamic in deployment.patroni.reviewed_dynamics:
-        if dynamic.is_quorum:
-            yield Problem(dynamic.settings["synchronous_mode"])
+    if dynamic.is_quorum:
+        yield Problem(dynamic.settings["synchronous_mode"])
 
 
 @ReviewRule(
@@ -192,15 +191,15 @@ def check_quorum(deployment: Deployment) -> Iterator[Problem]:
         ASYNCHRONOUS,
     ),
 )
-def check_own_sync_names(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_own_sync_names(node: PatroniNode) -> Iterator[Problem]:
     """Report ``synchronous_standby_names`` that is set without ``synchronous_mode``.
 
     Without ``synchronous_mode``, Patroni may promote an asynchronous standby, which can lack committed writes.
     """
-    for node in deployment.patroni.nodes:
-        names = node.parameters["synchronous_standby_names"]
-        if names.text and not node.dynamic.is_synchronous and not node.dynamic.is_standby_cluster:
-            yield Problem(names)
+    names = node.parameters["synchronous_standby_names"]
+    if names.text and not node.dynamic.is_synchronous and not node.dynamic.is_standby_cluster:
+        yield Problem(names)
 
 
 def _synchronous_nodes(deployment: Deployment) -> Iterator[tuple[PatroniNode, int]]:
@@ -253,12 +252,12 @@ def check_sync_count(deployment: Deployment) -> Iterator[Problem]:
         given=(("db*.yml", "synchronous_mode: true", "synchronous_mode: quorum"),),
     ),
 )
-def check_zero_sync_count(deployment: Deployment) -> Iterator[Problem]:
+@each_dynamic
+def check_zero_sync_count(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
     """Report quorum commit with a ``synchronous_node_count`` below 1, unless strict mode raises it to 1."""
-    for dynamic in deployment.patroni.reviewed_dynamics:
-        if dynamic.is_quorum and not dynamic.synchronous_node_count:
-            count = dynamic.settings["synchronous_node_count"]
-            yield Problem(count, fix=count.set_to(1))
+    if dynamic.is_quorum and not dynamic.synchronous_node_count:
+        count = dynamic.settings["synchronous_node_count"]
+        yield Problem(count, fix=count.set_to(1))
 
 
 @NO_SPARE_SYNC_STANDBY
@@ -285,8 +284,8 @@ def check_spare_standby(deployment: Deployment) -> Iterator[Problem]:
     ),
     needs_restart=True,
 )
-def check_data_directory(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_data_directory(node: PatroniNode) -> Iterator[Problem]:
     """Report a ``data_dir`` in a directory that is usually kept in memory or emptied at boot."""
-    for node in deployment.patroni.nodes:
-        if _VOLATILE.fullmatch(node.postgresql["data_dir"].text):
-            yield Problem(node.postgresql["data_dir"])
+    if _VOLATILE.fullmatch(node.postgresql["data_dir"].text):
+        yield Problem(node.postgresql["data_dir"])

@@ -10,12 +10,14 @@ from outlast._internal.deployment.formats.settings import Edit, FileSetting
 from outlast._internal.deployment.formats.yaml_editing import with_switch
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni import PatroniNode
+from outlast._internal.deployment.model.patroni_dynamic import PatroniDynamicConfig
 from outlast._internal.deployment.patroni_releases import DYNAMIC_SETTINGS
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import (
     NEVER_PROMOTED,
     NO_CANDIDATE,
 )
+from outlast._internal.review.subjects import each_dynamic, each_patroni
 from outlast._internal.systems.patroni.rules.examples import (
     dynamic_example,
     node_example,
@@ -33,11 +35,11 @@ from outlast._internal.systems.patroni.rules.examples import (
     source="Patroni's ha.py, is_healthiest_node",
     example=dynamic_example("    pause: true", "    pause: false"),
 )
-def check_pause(deployment: Deployment) -> Iterator[Problem]:
+@each_dynamic
+def check_pause(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
     """Report a paused cluster, which does not fail over automatically."""
-    for dynamic in deployment.patroni.reviewed_dynamics:
-        if dynamic.is_paused:
-            yield Problem(dynamic.settings["pause"], fix=dynamic.settings["pause"].set_to(False))
+    if dynamic.is_paused:
+        yield Problem(dynamic.settings["pause"], fix=dynamic.settings["pause"].set_to(False))
 
 
 @ReviewRule(
@@ -51,11 +53,11 @@ def check_pause(deployment: Deployment) -> Iterator[Problem]:
     source="Patroni's global_config.py, is_standby_cluster",
     example=dynamic_example("    standby_cluster:\n      host: 10.1.0.1", "    ttl: 30"),
 )
-def check_standby_cluster(deployment: Deployment) -> Iterator[Problem]:
+@each_dynamic
+def check_standby_cluster(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
     """Report a standby cluster, whose leader is itself a standby and accepts no writes."""
-    for dynamic in deployment.patroni.reviewed_dynamics:
-        if dynamic.is_standby_cluster:
-            yield Problem(dynamic.settings["standby_cluster"])
+    if dynamic.is_standby_cluster:
+        yield Problem(dynamic.settings["standby_cluster"])
 
 
 @ReviewRule(
@@ -158,11 +160,11 @@ def check_quoted_tags(deployment: Deployment) -> Iterator[Problem]:
     source="Patroni's postgresql/__init__.py, _pre_promote",
     example=node_example("  pre_promote: /bin/false", "  pre_promote: /usr/local/bin/fence"),
 )
-def check_pre_promote(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_pre_promote(node: PatroniNode) -> Iterator[Problem]:
     """Report a ``pre_promote`` command such as /bin/false. A promotion requires exit code 0."""
-    for node in deployment.patroni.nodes:
-        if node.may_lead and re.fullmatch(r"\S*/false", node.postgresql["pre_promote"].text):
-            yield Problem(node.postgresql["pre_promote"])
+    if node.may_lead and re.fullmatch(r"\S*/false", node.postgresql["pre_promote"].text):
+        yield Problem(node.postgresql["pre_promote"])
 
 
 @ReviewRule(
@@ -180,15 +182,15 @@ def check_pre_promote(deployment: Deployment) -> Iterator[Problem]:
         "  recovery_conf:\n    recovery_min_apply_delay: 0",
     ),
 )
-def check_delay(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_delay(node: PatroniNode) -> Iterator[Problem]:
     """Report a delayed standby that can be promoted.
 
     Patroni ranks standbys by the WAL that they have received, so delayed replay does not exclude a node.
     """
-    for node in deployment.patroni.nodes:
-        delay = node.postgresql["recovery_conf.recovery_min_apply_delay"]
-        if node.may_lead and re.match("[1-9]", delay.text):
-            yield Problem(delay)
+    delay = node.postgresql["recovery_conf.recovery_min_apply_delay"]
+    if node.may_lead and re.match("[1-9]", delay.text):
+        yield Problem(delay)
 
 
 @ReviewRule(
@@ -201,11 +203,11 @@ def check_delay(deployment: Deployment) -> Iterator[Problem]:
     source="Patroni's ha.py, _get_node_to_follow",
     example=RuleExample(cluster="patroni", files="db3.yml", bad="  nostream: true", good="  nostream: false"),
 )
-def check_nostream(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_nostream(node: PatroniNode) -> Iterator[Problem]:
     """Report a node with the ``nostream`` tag, which does not use streaming replication."""
-    for node in deployment.patroni.nodes:
-        if not node.local.streams:
-            yield Problem(node.local.settings["tags.nostream"])
+    if not node.local.streams:
+        yield Problem(node.local.settings["tags.nostream"])
 
 
 @ReviewRule(
@@ -221,15 +223,15 @@ def check_nostream(deployment: Deployment) -> Iterator[Problem]:
         cluster="patroni", files="db3.yml", bad="  replicatefrom: db2", good="  clonefrom: true"
     ),
 )
-def check_cascade(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_cascade(node: PatroniNode) -> Iterator[Problem]:
     """Report a promotable node with a ``replicatefrom`` tag in synchronous mode.
 
     Patroni ignores the tag if it names the node itself.
     """
-    for node in deployment.patroni.nodes:
-        upstream = node.local.settings["tags.replicatefrom"]
-        if upstream.value and upstream.text != node.name and node.dynamic.is_synchronous and node.may_lead:
-            yield Problem(upstream)
+    upstream = node.local.settings["tags.replicatefrom"]
+    if upstream.value and not node.is_named(upstream.text) and node.dynamic.is_synchronous and node.may_lead:
+        yield Problem(upstream)
 
 
 @ReviewRule(
@@ -247,11 +249,11 @@ def check_cascade(deployment: Deployment) -> Iterator[Problem]:
         "    slots: {cdc: {type: logical, database: shop, plugin: pgoutput}}\n    primary_stop_timeout: 30",
     ),
 )
-def check_stop_timeout(deployment: Deployment) -> Iterator[Problem]:
+@each_dynamic
+def check_stop_timeout(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
     """Report logical slots without an effective ``primary_stop_timeout``.
 
     Patroni ignores that timeout outside synchronous mode.
     """
-    for dynamic in deployment.patroni.reviewed_dynamics:
-        if dynamic.has_logical_slots and not (dynamic.is_synchronous and dynamic.primary_stop_timeout_s > 0):
-            yield Problem(dynamic.settings["slots"])
+    if dynamic.has_logical_slots and not (dynamic.is_synchronous and dynamic.primary_stop_timeout_s > 0):
+        yield Problem(dynamic.settings["slots"])

@@ -92,7 +92,7 @@ def check_required_keys(deployment: Deployment) -> Iterator[Problem]:
     are_in_files = len(complete) > 1 and len(complete) == len(configs) - 1
     for local in configs:
         for setting in (local.name, *(local.settings[key] for key in _REQUIRED)):
-            if not setting and setting.is_certain:
+            if not setting:
                 yield Problem(setting, is_certain=are_in_files and setting.key.startswith("postgresql."))
 
 

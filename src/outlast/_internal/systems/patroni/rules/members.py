@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.unknown import is_known
 from outlast._internal.deployment.model.admission import parse_hba
 from outlast._internal.deployment.model.copies import comparable_value
 from outlast._internal.deployment.model.deployment import Deployment
@@ -42,8 +42,8 @@ def check_scope(deployment: Deployment) -> Iterator[Problem]:
     describe two clusters on purpose.
     """
     nodes = deployment.patroni.nodes
-    names = Counter(node.name for node in nodes)
-    has_repeated_name = {node.local.stated.root.file for node in nodes if names[node.name] > 1}
+    names = Counter(node.label for node in nodes)
+    has_repeated_name = {node.local.stated.root.file for node in nodes if names[node.label] > 1}
     scopes = [scope for node in nodes if (scope := node.local.settings["scope"])]
     namespaces = [node.local.settings["namespace"] for node in nodes]
     yield from differing([node.local.settings["citus.group"] for node in nodes], is_certain=False)
@@ -90,7 +90,7 @@ def check_versions(deployment: Deployment) -> Iterator[Problem]:
 
     ``data_dir`` is not compared, because a data directory may keep its name after an upgrade.
     """
-    programs = [node.postgresql["bin_dir"] for node in deployment.patroni.nodes]
+    programs = filter(is_known, (node.postgresql["bin_dir"] for node in deployment.patroni.nodes))
     return differing([replace(at, value=version) for at in programs if (version := version_in(at.text))])
 
 
@@ -119,7 +119,7 @@ def check_seeds(deployment: Deployment) -> Iterator[Problem]:
         if not any(isinstance(part, int) for part in at.path)
     )
     for key in dict.fromkeys(keys):
-        copies = [seed[key] for seed in seeds]
+        copies = [seed[key] for seed in seeds if is_known(seed[key])]
         if not any(isinstance(copy.value, dict) for copy in copies):
             yield from differing([replace(copy, value=comparable_value(copy)) for copy in copies])
 
@@ -134,7 +134,7 @@ def _asks_for_passwords(nodes: Sequence[PatroniNode]) -> bool:
 
 
 def _is_one_role(logins: Sequence[FileSettings]) -> bool:
-    return len({login["username"].text for login in logins}) == 1
+    return len({login["username"].text for login in logins if is_known(login["username"])}) == 1
 
 
 @ReviewRule(
@@ -165,8 +165,7 @@ def check_logins(deployment: Deployment) -> Iterator[Problem]:
         yield from differing([login["username"] for login in logins], is_certain=False)
         if problems := list(differing(passwords)):
             is_certain = _is_one_role(logins) and all(passwords) and _asks_for_passwords(nodes)
-            is_literal = not any(ANY_PLACEHOLDER.fullmatch(password.text) for password in passwords)
-            yield from (replace(problem, is_certain=is_certain and is_literal) for problem in problems)
+            yield from (replace(problem, is_certain=is_certain) for problem in problems)
     for key in ("username", "password"):
         yield from differing(
             [node.local.settings[f"restapi.authentication.{key}"] for node in nodes], is_certain=False
@@ -201,4 +200,4 @@ def check_passwords(deployment: Deployment) -> Iterator[Problem]:
         if not missing or (role == "superuser" and has_rewind_role):
             continue
         if _is_one_role(logins) and _asks_for_passwords(nodes):
-            yield from (Problem(password) for password in missing if password.is_certain)
+            yield from map(Problem, missing)

@@ -6,17 +6,19 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
 from outlast._internal.deployment.formats.patroni import parse_bool, parse_int
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.unknown import is_known
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni import PatroniNode
 from outlast._internal.deployment.model.patroni_dynamic import (
     LEAST_PARAMETERS,
     SHARED_PARAMETERS,
+    PatroniDynamicConfig,
     accepts_parameter,
 )
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.subjects import each_dynamic, each_patroni, known_to
 from outlast._internal.systems.patroni.rules.examples import (
     dynamic_example,
     node_example,
@@ -69,11 +71,11 @@ def _reclones(node: PatroniNode) -> bool:
         cluster="patroni", files="db*.yml", bad="      use_pg_rewind: false", good="      use_pg_rewind: true"
     ),
 )
-def check_rewind(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_rewind(node: PatroniNode) -> Iterator[Problem]:
     """Report a node that Patroni may neither rewind nor clone again after it has diverged."""
-    for node in deployment.patroni.nodes:
-        if not node.uses_rewind and not _reclones(node):
-            yield Problem(node.postgresql["use_pg_rewind"])
+    if not node.uses_rewind and not _reclones(node):
+        yield Problem(node.postgresql["use_pg_rewind"])
 
 
 def _lacks_hints(node: PatroniNode) -> bool:
@@ -112,8 +114,8 @@ def check_rewind_requirements(deployment: Deployment) -> Iterator[Problem]:
     """
     nodes = deployment.patroni.nodes
     founders = [node for node in nodes if node.local.can_bootstrap]
-    is_certain = bool(founders) and all(map(_cannot_rewind, founders))
-    for node in filter(_cannot_rewind, nodes):
+    is_certain = bool(founders) and known_to(_cannot_rewind, founders) == founders
+    for node in known_to(_cannot_rewind, nodes):
         hints = node.parameters["wal_log_hints"]
         yield Problem(hints, fix=hints.set_to("on"), is_certain=is_certain)
 
@@ -130,15 +132,15 @@ def check_rewind_requirements(deployment: Deployment) -> Iterator[Problem]:
     example=_parameter_example('wal_log_hints: "off"', 'wal_log_hints: "on"', _WITH_CHECKSUMS),
     needs_restart=True,
 )
-def check_hints(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_hints(node: PatroniNode) -> Iterator[Problem]:
     """Report that ``wal_log_hints`` is off, unless ``check_rewind_requirements`` already reports it for that node.
 
     This is only a warning, because data checksums would also let pg_rewind work, and the files cannot show whether
     a running cluster has them.
     """
-    for node in deployment.patroni.nodes:
-        if _lacks_hints(node) and not _cannot_rewind(node):
-            yield Problem(node.parameters["wal_log_hints"])
+    if _lacks_hints(node) and not _cannot_rewind(node):
+        yield Problem(node.parameters["wal_log_hints"])
 
 
 def _refused(deployment: Deployment, *names: str) -> Iterator[FileSetting]:
@@ -146,11 +148,7 @@ def _refused(deployment: Deployment, *names: str) -> Iterator[FileSetting]:
     for dynamic in deployment.patroni.reviewed_dynamics:
         for name in names:
             setting = dynamic.settings[f"postgresql.parameters.{name}"]
-            if (
-                setting
-                and not accepts_parameter(name, setting.value)
-                and not ANY_PLACEHOLDER.search(setting.text)
-            ):
+            if setting and is_known(setting) and not accepts_parameter(name, setting.value):
                 yield setting
 
 
@@ -222,11 +220,11 @@ def check_refused_parameters(deployment: Deployment) -> Iterator[Problem]:
         replaces="    postgresql:",
     ),
 )
-def check_slots(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_slots(node: PatroniNode) -> Iterator[Problem]:
     """Report a node with neither replication slots nor a WAL archive from which to get old WAL."""
-    for node in deployment.patroni.nodes:
-        if not node.dynamic.uses_slots and not node.restore_command.text:
-            yield Problem(node.dynamic.settings["postgresql.use_slots"])
+    if not node.dynamic.uses_slots and not node.restore_command.text:
+        yield Problem(node.dynamic.settings["postgresql.use_slots"])
 
 
 @ReviewRule(
@@ -240,12 +238,12 @@ def check_slots(deployment: Deployment) -> Iterator[Problem]:
     source="PostgreSQL manual, wal_keep_size; Patroni's postgresql/config.py, CMDLINE_OPTIONS",
     example=_parameter_example("wal_keep_size: 32MB", "wal_keep_size: 2GB", _WITHOUT_SLOTS),
 )
-def check_wal_keep_size(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_wal_keep_size(node: PatroniNode) -> Iterator[Problem]:
     """Report a ``wal_keep_size`` below 100 MB while slots are off. Patroni's default is 128 MB."""
-    for node in deployment.patroni.nodes:
-        size_mb = parse_int(node.parameters["wal_keep_size"].value, "MB")
-        if not node.dynamic.uses_slots and size_mb is not None and size_mb < _SMALL_WAL_KEEP_MB:
-            yield Problem(node.parameters["wal_keep_size"])
+    size_mb = parse_int(node.parameters["wal_keep_size"].value, "MB")
+    if not node.dynamic.uses_slots and size_mb is not None and size_mb < _SMALL_WAL_KEEP_MB:
+        yield Problem(node.parameters["wal_keep_size"])
 
 
 @ReviewRule(
@@ -259,14 +257,14 @@ def check_wal_keep_size(deployment: Deployment) -> Iterator[Problem]:
     source="Patroni's global_config.py, member_slots_ttl",
     example=dynamic_example("    member_slots_ttl: 10s", "    member_slots_ttl: 30min"),
 )
-def check_slot_ttl(deployment: Deployment) -> Iterator[Problem]:
+@each_dynamic
+def check_slot_ttl(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
     """Report a ``member_slots_ttl`` below one minute.
 
     Patroni drops a member's slot once the member's DCS key has been missing for that long.
     """
-    for dynamic in deployment.patroni.reviewed_dynamics:
-        if dynamic.uses_slots and dynamic.member_slots_ttl_s < _SHORT_SLOT_TTL_S:
-            yield Problem(dynamic.settings["member_slots_ttl"])
+    if dynamic.uses_slots and dynamic.member_slots_ttl_s < _SHORT_SLOT_TTL_S:
+        yield Problem(dynamic.settings["member_slots_ttl"])
 
 
 @ReviewRule(
@@ -282,12 +280,12 @@ def check_slot_ttl(deployment: Deployment) -> Iterator[Problem]:
         "  recovery_conf:\n    recovery_target_timeline: latest",
     ),
 )
-def check_timeline(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_timeline(node: PatroniNode) -> Iterator[Problem]:
     """Report a ``recovery_target_timeline`` other than ``latest``. Patroni uses ``latest`` regardless."""
-    for node in deployment.patroni.nodes:
-        timeline = node.postgresql["recovery_conf.recovery_target_timeline"]
-        if timeline.word not in ("", "latest"):
-            yield Problem(timeline)
+    timeline = node.postgresql["recovery_conf.recovery_target_timeline"]
+    if timeline.word not in ("", "latest"):
+        yield Problem(timeline)
 
 
 @ReviewRule(
@@ -301,13 +299,13 @@ def check_timeline(deployment: Deployment) -> Iterator[Problem]:
     source="pg_basebackup --help, --max-rate",
     example=node_example("  basebackup:\n    max-rate: 1M", "  basebackup:\n    max-rate: 100M"),
 )
-def check_clone_rate(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_clone_rate(node: PatroniNode) -> Iterator[Problem]:
     """Report a basebackup ``max-rate`` below 10 MB/s. The value is in kB/s unless it ends in M."""
-    for node in deployment.patroni.nodes:
-        option = _options(node.postgresql.below("basebackup")).get("max-rate")
-        rate = re.fullmatch(r"(\d{1,9}) *([km]?)", option.word) if option else None
-        if rate and int(rate[1]) * (1024 if rate[2] == "m" else 1) < _SLOW_CLONE_KB:
-            yield Problem(node.postgresql["basebackup"])
+    option = _options(node.postgresql.below("basebackup")).get("max-rate")
+    rate = re.fullmatch(r"(\d{1,9}) *([km]?)", option.word) if option else None
+    if rate and int(rate[1]) * (1024 if rate[2] == "m" else 1) < _SLOW_CLONE_KB:
+        yield Problem(node.postgresql["basebackup"])
 
 
 @ReviewRule(
@@ -323,12 +321,12 @@ def check_clone_rate(deployment: Deployment) -> Iterator[Problem]:
         "  create_replica_methods: [pgbackrest]", "  create_replica_methods: [pgbackrest, basebackup]"
     ),
 )
-def check_clone_methods(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_clone_methods(node: PatroniNode) -> Iterator[Problem]:
     """Report a list of cloning methods without ``basebackup``.
 
     Patroni defaults to pg_basebackup only if no method is listed.
     """
-    for node in deployment.patroni.nodes:
-        methods = node.postgresql["create_replica_methods"] or node.postgresql["create_replica_method"]
-        if methods.value and not (isinstance(methods.value, list) and "basebackup" in methods.value):
-            yield Problem(methods)
+    methods = node.postgresql["create_replica_methods"] or node.postgresql["create_replica_method"]
+    if methods.value and not (isinstance(methods.value, list) and "basebackup" in methods.value):
+        yield Problem(methods)

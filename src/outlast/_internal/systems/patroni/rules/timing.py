@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
 from outlast._internal.deployment.formats.patroni import parse_int
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni_dynamic import (
+    PatroniDynamicConfig,
     effective_timing,
 )
 from outlast._internal.review.rule import Problem, ReviewRule
 from outlast._internal.review.rules.deployment.shared import PATRONI_TIMING
+from outlast._internal.review.subjects import each_dynamic
 from outlast._internal.systems.patroni.rules.examples import (
     ASYNCHRONOUS,
     dynamic_example,
@@ -25,20 +26,22 @@ _LARGE_LAG_BYTES: Final = 100_000_000
 
 
 @PATRONI_TIMING
-def check_timing_rule(deployment: Deployment) -> Iterator[Problem]:
+@each_dynamic
+def check_timing_rule(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
     """Report a ``ttl``, ``loop_wait`` or ``retry_timeout`` that is outside Patroni's limits.
 
     Patroni 3.2 and later adjust such values, with only a log message.
     """
-    for dynamic in deployment.patroni.reviewed_dynamics:
-        asked = dynamic.asked_timing
-        for key, used in effective_timing(asked).items():
-            if used == asked[key]:
-                continue
-            effect = f"It runs with {key} {used} instead."
-            if dynamic.timing == asked:
-                effect = f"Patroni {dynamic.version} does not check this, but from 3.2 on it runs with {key} {used}."
-            yield Problem(dynamic.settings[key] or dynamic.settings["ttl"], {**asked, "effect": effect})
+    asked = dynamic.asked_timing
+    for key, used in effective_timing(asked).items():
+        if used == asked[key]:
+            continue
+        effect = f"It runs with {key} {used} instead."
+        if dynamic.timing == asked:
+            effect = (
+                f"Patroni {dynamic.version} does not check this, but from 3.2 on it runs with {key} {used}."
+            )
+        yield Problem(dynamic.settings[key] or dynamic.settings["ttl"], {**asked, "effect": effect})
 
 
 @ReviewRule(
@@ -51,14 +54,12 @@ def check_timing_rule(deployment: Deployment) -> Iterator[Problem]:
     source="Patroni's config.py, set_dynamic_configuration",
     example=dynamic_example("    ttl: 30s", "    ttl: 30"),
 )
-def check_timeout_values(deployment: Deployment) -> Iterator[Problem]:
+@each_dynamic
+def check_timeout_values(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
     """Report a ``ttl``, ``loop_wait`` or ``retry_timeout`` that Patroni cannot convert with ``int()``."""
-    for dynamic in deployment.patroni.reviewed_dynamics:
-        for setting in dynamic.invalid_timeouts:
-            if ANY_PLACEHOLDER.search(setting.text):
-                continue
-            seconds = parse_int(setting.value, "s")
-            yield Problem(setting, fix=setting.set_to(seconds) if seconds else None)
+    for setting in dynamic.invalid_timeouts:
+        seconds = parse_int(setting.value, "s")
+        yield Problem(setting, fix=setting.set_to(seconds) if seconds else None)
 
 
 @ReviewRule(
@@ -72,11 +73,11 @@ def check_timeout_values(deployment: Deployment) -> Iterator[Problem]:
     source="Patroni's ha.py, which starts the leader race only once the key has expired",
     example=dynamic_example("    ttl: 120", "    ttl: 30"),
 )
-def check_ttl(deployment: Deployment) -> Iterator[Problem]:
+@each_dynamic
+def check_ttl(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
     """Report a ``ttl`` of a minute or more. After a host fails, standbys wait for the key to expire."""
-    for dynamic in deployment.patroni.reviewed_dynamics:
-        if dynamic.timing["ttl"] >= _LONG_TTL_S:
-            yield Problem(dynamic.settings["ttl"])
+    if dynamic.timing["ttl"] >= _LONG_TTL_S:
+        yield Problem(dynamic.settings["ttl"])
 
 
 def _start_timeout_rule(name: str, key: str) -> ReviewRule:
@@ -123,11 +124,11 @@ def check_master_start_timeout(deployment: Deployment) -> Iterator[Problem]:
     source="Patroni's ha.py, is_lagging",
     example=dynamic_example("    maximum_lag_on_failover: 0", "    maximum_lag_on_failover: 1048576"),
 )
-def check_small_lag(deployment: Deployment) -> Iterator[Problem]:
+@each_dynamic
+def check_small_lag(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
     """Report a very small ``maximum_lag_on_failover``. The limit also applies in synchronous mode."""
-    for dynamic in deployment.patroni.reviewed_dynamics:
-        if dynamic.maximum_lag_on_failover_bytes < _SMALL_LAG_BYTES:
-            yield Problem(dynamic.settings["maximum_lag_on_failover"])
+    if dynamic.maximum_lag_on_failover_bytes < _SMALL_LAG_BYTES:
+        yield Problem(dynamic.settings["maximum_lag_on_failover"])
 
 
 @ReviewRule(
@@ -143,14 +144,14 @@ def check_small_lag(deployment: Deployment) -> Iterator[Problem]:
         "    maximum_lag_on_failover: 1073741824", "    maximum_lag_on_failover: 1048576", ASYNCHRONOUS
     ),
 )
-def check_large_lag(deployment: Deployment) -> Iterator[Problem]:
+@each_dynamic
+def check_large_lag(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
     """Report a ``maximum_lag_on_failover`` of 100 MB or more with asynchronous replication.
 
     Synchronous mode is exempt, because an automatic failover then promotes a synchronous standby.
     """
-    for dynamic in deployment.patroni.reviewed_dynamics:
-        if dynamic.maximum_lag_on_failover_bytes >= _LARGE_LAG_BYTES and not dynamic.is_synchronous:
-            yield Problem(dynamic.settings["maximum_lag_on_failover"])
+    if dynamic.maximum_lag_on_failover_bytes >= _LARGE_LAG_BYTES and not dynamic.is_synchronous:
+        yield Problem(dynamic.settings["maximum_lag_on_failover"])
 
 
 @ReviewRule(
@@ -163,12 +164,12 @@ def check_large_lag(deployment: Deployment) -> Iterator[Problem]:
     source="Patroni's global_config.py, maximum_lag_on_failover",
     example=dynamic_example("    maximum_lag_on_failover: 16MB", "    maximum_lag_on_failover: 16777216"),
 )
-def check_lag_unit(deployment: Deployment) -> Iterator[Problem]:
+@each_dynamic
+def check_lag_unit(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
     """Report a ``maximum_lag_on_failover`` with a unit, for which Patroni silently uses its default."""
-    for dynamic in deployment.patroni.reviewed_dynamics:
-        lag = dynamic.settings["maximum_lag_on_failover"]
-        if lag.text[:1].isdigit() and parse_int(lag.value) is None:
-            yield Problem(lag)
+    lag = dynamic.settings["maximum_lag_on_failover"]
+    if lag.text[:1].isdigit() and parse_int(lag.value) is None:
+        yield Problem(lag)
 
 
 @ReviewRule(
@@ -182,8 +183,8 @@ def check_lag_unit(deployment: Deployment) -> Iterator[Problem]:
     source="Patroni's postgresql/sync.py, current_state",
     example=dynamic_example("    maximum_lag_on_syncnode: 100", "    maximum_lag_on_syncnode: -1"),
 )
-def check_sync_lag(deployment: Deployment) -> Iterator[Problem]:
+@each_dynamic
+def check_sync_lag(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
     """Report a very small ``maximum_lag_on_syncnode``. Zero or less turns the limit off."""
-    for dynamic in deployment.patroni.reviewed_dynamics:
-        if dynamic.is_synchronous and 0 < dynamic.maximum_lag_on_syncnode_bytes < _SMALL_LAG_BYTES:
-            yield Problem(dynamic.settings["maximum_lag_on_syncnode"])
+    if dynamic.is_synchronous and 0 < dynamic.maximum_lag_on_syncnode_bytes < _SMALL_LAG_BYTES:
+        yield Problem(dynamic.settings["maximum_lag_on_syncnode"])

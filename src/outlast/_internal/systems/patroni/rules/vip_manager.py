@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from outlast._internal.deployment.formats.options import has_placeholder
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
 from outlast._internal.deployment.formats.yaml import YamlLimitError
 from outlast._internal.deployment.model.deployment import Deployment
@@ -78,7 +77,7 @@ def check_key(deployment: Deployment) -> Iterator[Problem]:
         at = settings["trigger-key"]
         named = [local for local in configs if local.name.text == settings["trigger-value"].text]
         keys = sorted({local.leader_key for local in named or configs})
-        if not at or not keys or "" in keys or has_placeholder(at.text + "".join(keys)):
+        if not at or not keys or "" in keys:
             continue
         if not any(_is_leader_key(at.text, local) for local in named or configs):
             # The watched node may belong to a Citus group whose files were not given.
@@ -109,9 +108,9 @@ def check_value(deployment: Deployment) -> Iterator[Problem]:
     """Report a ``trigger-value`` that matches no node name. The leader key holds the leader's name."""
     configs = deployment.patroni.configs
     names = {local.name.text for local in configs}
-    if not names or "" in names or any(map(has_placeholder, names)):
+    if not names or "" in names:
         return
     for settings in _watchers(deployment):
         at = settings["trigger-value"]
-        if at.text and at.text not in names and not has_placeholder(at.text):
+        if at.text and at.text not in names:
             yield Problem(at, is_certain=deployment.node_count == len(configs))

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
-from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.patroni import PatroniNode
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.subjects import each_patroni
 
 _OFF: Final = ("off", "disable", "disabled")
 
@@ -30,14 +30,14 @@ _OFF: Final = ("off", "disable", "disabled")
     ),
     is_trade_off=True,
 )
-def check_watchdog(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_watchdog(node: PatroniNode) -> Iterator[Problem]:
     """Report a node that does not require a watchdog.
 
     In the default mode, Patroni runs without a watchdog if it cannot open the device.
     """
-    for node in deployment.patroni.nodes:
-        if node.local.watchdog_mode != "required":
-            yield Problem(node.local.settings["watchdog.mode"])
+    if node.local.watchdog_mode != "required":
+        yield Problem(node.local.settings["watchdog.mode"])
 
 
 @ReviewRule(
@@ -52,13 +52,12 @@ def check_watchdog(deployment: Deployment) -> Iterator[Problem]:
         cluster="patroni", files="db*.yml", bad="watchdog:\n  mode: on", good="watchdog:\n  mode: required"
     ),
 )
-def check_watchdog_mode(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_watchdog_mode(node: PatroniNode) -> Iterator[Problem]:
     """Report an invalid ``watchdog.mode``, which Patroni treats as off, with only a logged warning."""
-    for node in deployment.patroni.nodes:
-        mode = node.local.settings["watchdog.mode"]
-        is_unknown = node.local.watchdog_mode == "off" and mode.word not in _OFF
-        if mode and is_unknown and not ANY_PLACEHOLDER.search(mode.text):
-            yield Problem(mode)
+    mode = node.local.settings["watchdog.mode"]
+    if mode and node.local.watchdog_mode == "off" and mode.word not in _OFF:
+        yield Problem(mode)
 
 
 @ReviewRule(
@@ -77,15 +76,15 @@ def check_watchdog_mode(deployment: Deployment) -> Iterator[Problem]:
         replaces="watchdog:",
     ),
 )
-def check_safety_margin(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_safety_margin(node: PatroniNode) -> Iterator[Problem]:
     """Report a watchdog timeout below ``loop_wait``. Patroni feeds the watchdog from its HA loop."""
-    for node in deployment.patroni.nodes:
-        timing, mode = node.dynamic.timing, node.local.watchdog_mode
-        margin = node.local.settings["watchdog.safety_margin"]
-        if mode != "off" and node.local.watchdog_timeout_s(timing["ttl"]) < timing["loop_wait"]:
-            fix = margin.set_to(5) if timing["ttl"] - 5 >= timing["loop_wait"] else None
-            is_known = all(node.dynamic.settings[key].is_certain for key in timing)
-            yield Problem(margin, fix=fix, is_certain=mode == "required" and is_known)
+    timing, mode = node.dynamic.timing, node.local.watchdog_mode
+    margin = node.local.settings["watchdog.safety_margin"]
+    if mode != "off" and node.local.watchdog_timeout_s(timing["ttl"]) < timing["loop_wait"]:
+        fix = margin.set_to(5) if timing["ttl"] - 5 >= timing["loop_wait"] else None
+        is_known = all(node.dynamic.settings[key].is_certain for key in timing)
+        yield Problem(margin, fix=fix, is_certain=mode == "required" and is_known)
 
 
 @ReviewRule(
@@ -104,9 +103,9 @@ def check_safety_margin(deployment: Deployment) -> Iterator[Problem]:
         replaces="watchdog:",
     ),
 )
-def check_watchdog_device(deployment: Deployment) -> Iterator[Problem]:
+@each_patroni
+def check_watchdog_device(node: PatroniNode) -> Iterator[Problem]:
     """Report a required watchdog whose device is not /dev/watchdog or /dev/watchdogN, as Linux names them."""
-    for node in deployment.patroni.nodes:
-        is_usual = re.fullmatch(r"/dev/watchdog\d*", node.local.watchdog_device)
-        if node.local.watchdog_mode == "required" and not is_usual:
-            yield Problem(node.local.settings["watchdog.device"])
+    is_usual = re.fullmatch(r"/dev/watchdog\d*", node.local.watchdog_device)
+    if node.local.watchdog_mode == "required" and not is_usual:
+        yield Problem(node.local.settings["watchdog.device"])

@@ -9,6 +9,7 @@ from typing import Final
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pgpool import PgpoolBackend, PgpoolInstance
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.subjects import each_pgpool, for_each, known_to
 
 _SLOW_S: Final = 60
 _LONG_TIMEOUT_S: Final = 100
@@ -24,12 +25,12 @@ def promoting(deployment: Deployment) -> list[PgpoolInstance]:
     """Return the Pgpool-II instances that are in charge of promoting a standby."""
     if _has_other_manager(deployment):
         return []
-    return [pgpool for pgpool in deployment.pgpools if pgpool.has_failover_command]
+    return known_to(lambda pgpool: pgpool.has_failover_command, deployment.pgpools)
 
 
 def _checked_backends(deployment: Deployment) -> list[PgpoolBackend]:
     backends = (backend for pgpool in deployment.pgpools for backend in pgpool.backends)
-    return [backend for backend in backends if backend.health_value("health_check_period") > 0]
+    return known_to(lambda backend: backend.health_value("health_check_period") > 0, backends)
 
 
 @ReviewRule(
@@ -44,20 +45,18 @@ def _checked_backends(deployment: Deployment) -> list[PgpoolBackend]:
     source="Pgpool-II's health_check.c, do_health_check_child; the default in pool_config_variables.c",
     example=RuleExample(cluster="pgpool", files="pgpool.conf", bad="health_check_period = 0", good=_PERIOD),
 )
-def check_health_checks(deployment: Deployment) -> Iterator[Problem]:
+@for_each(promoting)
+def check_health_checks(pgpool: PgpoolInstance) -> Iterator[Problem]:
     """Report backends whose health checks are off.
 
     The finding is uncertain if other backends are checked, because the omission may be deliberate.
     """
-    for pgpool in promoting(deployment):
-        unchecked = [
-            backend for backend in pgpool.backends if backend.health_value("health_check_period") <= 0
-        ]
-        is_certain = unchecked == pgpool.backends and not pgpool.follows_endpoint
-        for backend in unchecked:
-            has_retries = backend.health_value("health_check_max_retries") > 0
-            words = {} if has_retries else {"retries": ", and health_check_max_retries to 2"}
-            yield Problem(backend.health_setting("health_check_period"), words, is_certain=is_certain)
+    unchecked = [backend for backend in pgpool.backends if backend.health_value("health_check_period") <= 0]
+    is_certain = unchecked == pgpool.backends and not pgpool.follows_endpoint
+    for backend in unchecked:
+        has_retries = backend.health_value("health_check_max_retries") > 0
+        words = {} if has_retries else {"retries": ", and health_check_max_retries to 2"}
+        yield Problem(backend.health_setting("health_check_period"), words, is_certain=is_certain)
 
 
 @ReviewRule(
@@ -71,11 +70,11 @@ def check_health_checks(deployment: Deployment) -> Iterator[Problem]:
     source="Pgpool-II's health_check.c, do_health_check_child",
     example=RuleExample(cluster="pgpool", files="pgpool.conf", bad="health_check_period = 120", good=_PERIOD),
 )
-def check_period(deployment: Deployment) -> Iterator[Problem]:
+@for_each(_checked_backends)
+def check_period(backend: PgpoolBackend) -> Iterator[Problem]:
     """Report a ``health_check_period`` of a minute or more, which delays failure detection."""
-    for backend in _checked_backends(deployment):
-        if (seconds := backend.health_value("health_check_period")) >= _SLOW_S:
-            yield Problem(backend.health_setting("health_check_period"), {"seconds": seconds})
+    if (seconds := backend.health_value("health_check_period")) >= _SLOW_S:
+        yield Problem(backend.health_setting("health_check_period"), {"seconds": seconds})
 
 
 @ReviewRule(
@@ -91,11 +90,11 @@ def check_period(deployment: Deployment) -> Iterator[Problem]:
         cluster="pgpool", files="pgpool.conf", bad="health_check_timeout = 0", good="health_check_timeout = 5"
     ),
 )
-def check_timeout(deployment: Deployment) -> Iterator[Problem]:
+@for_each(_checked_backends)
+def check_timeout(backend: PgpoolBackend) -> Iterator[Problem]:
     """Report a ``health_check_timeout`` of 100 s or more, or of 0, which turns the timeout off."""
-    for backend in _checked_backends(deployment):
-        if not 0 < backend.health_value("health_check_timeout") < _LONG_TIMEOUT_S:
-            yield Problem(backend.health_setting("health_check_timeout"))
+    if not 0 < backend.health_value("health_check_timeout") < _LONG_TIMEOUT_S:
+        yield Problem(backend.health_setting("health_check_timeout"))
 
 
 @ReviewRule(
@@ -114,11 +113,11 @@ def check_timeout(deployment: Deployment) -> Iterator[Problem]:
         good="health_check_max_retries = 2",
     ),
 )
-def check_retries(deployment: Deployment) -> Iterator[Problem]:
+@for_each(_checked_backends)
+def check_retries(backend: PgpoolBackend) -> Iterator[Problem]:
     """Report health checks without retries, which is Pgpool-II's default."""
-    for backend in _checked_backends(deployment):
-        if backend.health_value("health_check_max_retries") == 0:
-            yield Problem(backend.health_setting("health_check_max_retries"))
+    if backend.health_value("health_check_max_retries") == 0:
+        yield Problem(backend.health_setting("health_check_max_retries"))
 
 
 @ReviewRule(
@@ -215,15 +214,15 @@ def check_one_manager(deployment: Deployment) -> Iterator[Problem]:
         replaces=_FAILOVER,
     ),
 )
-def check_successor(deployment: Deployment) -> Iterator[Problem]:
+@for_each(promoting)
+def check_successor(pgpool: PgpoolInstance) -> Iterator[Problem]:
     """Report a ``failover_command`` whose placeholders do not name the standby to promote.
 
     A command without any placeholder is exempt, because that script must inspect the cluster itself.
     """
-    for pgpool in promoting(deployment):
-        command = pgpool["failover_command"]
-        if "%" in command.text and not re.search("%[Hm]", command.text):
-            yield Problem(command)
+    command = pgpool["failover_command"]
+    if "%" in command.text and not re.search("%[Hm]", command.text):
+        yield Problem(command)
 
 
 @ReviewRule(
@@ -242,15 +241,15 @@ def check_successor(deployment: Deployment) -> Iterator[Problem]:
         good="follow_primary_command = '/etc/follow_primary.sh %d %h %H'",
     ),
 )
-def check_follow_command(deployment: Deployment) -> Iterator[Problem]:
+@for_each(promoting)
+def check_follow_command(pgpool: PgpoolInstance) -> Iterator[Problem]:
     """Report a missing ``follow_primary_command`` in a cluster of three or more servers.
 
     With two servers, a failover leaves no other standby to repoint.
     """
-    for pgpool in promoting(deployment):
-        has_command = pgpool["follow_primary_command"].text or pgpool["follow_master_command"].text
-        if pgpool.uses_streaming and len(pgpool.backends) > 2 and not has_command:
-            yield Problem(pgpool["follow_primary_command"])
+    has_command = pgpool["follow_primary_command"].text or pgpool["follow_master_command"].text
+    if pgpool.uses_streaming and len(pgpool.backends) > 2 and not has_command:
+        yield Problem(pgpool["follow_primary_command"])
 
 
 @ReviewRule(
@@ -269,19 +268,19 @@ def check_follow_command(deployment: Deployment) -> Iterator[Problem]:
         good="backend_flag0 = 'ALLOW_TO_FAILOVER'",
     ),
 )
-def check_flags(deployment: Deployment) -> Iterator[Problem]:
+@for_each(promoting)
+def check_flags(pgpool: PgpoolInstance) -> Iterator[Problem]:
     """Report a ``backend_flag`` that prevents a failover, although Pgpool-II is meant to promote.
 
     DISALLOW_TO_FAILOVER and ALWAYS_PRIMARY are meant for servers that another program fails over.
     """
-    for pgpool in promoting(deployment):
-        for flag in (backend["backend_flag"] for backend in pgpool.backends):
-            # This Pgpool-II appears to leave failover to a service that moves the primary's address, as Aurora
-            # does. The flags may then be intended, and failover_command may be a leftover.
-            if pgpool.follows_endpoint:
-                yield Problem(flag, is_certain=False)
-            elif re.search("disallow|always", flag.word):
-                yield Problem(flag, fix=flag.set_to("ALLOW_TO_FAILOVER"))
+    for flag in (backend["backend_flag"] for backend in pgpool.backends):
+        # This Pgpool-II appears to leave failover to a service that moves the primary's address, as Aurora
+        # does. The flags may then be intended, and failover_command may be a leftover.
+        if pgpool.follows_endpoint:
+            yield Problem(flag, is_certain=False)
+        elif re.search("disallow|always", flag.word):
+            yield Problem(flag, fix=flag.set_to("ALLOW_TO_FAILOVER"))
 
 
 @ReviewRule(
@@ -296,14 +295,14 @@ def check_flags(deployment: Deployment) -> Iterator[Problem]:
         cluster="pgpool", files="pgpool.conf", bad="sr_check_user = 'nobody'", good="sr_check_user = 'pgpool'"
     ),
 )
-def check_role_login(deployment: Deployment) -> Iterator[Problem]:
+@for_each(promoting)
+def check_role_login(pgpool: PgpoolInstance) -> Iterator[Problem]:
     """Report an ``sr_check_user`` that is empty or ``nobody``, so Pgpool-II cannot find the primary.
 
     Older releases default to ``nobody``, a role that rarely exists. Newer releases have no default.
     """
-    for pgpool in promoting(deployment):
-        if pgpool.uses_streaming and pgpool.value("sr_check_user") in ("", "nobody"):
-            yield Problem(pgpool["sr_check_user"])
+    if pgpool.uses_streaming and pgpool.value("sr_check_user") in ("", "nobody"):
+        yield Problem(pgpool["sr_check_user"])
 
 
 @ReviewRule(
@@ -323,20 +322,18 @@ def check_role_login(deployment: Deployment) -> Iterator[Problem]:
         good="failover_on_backend_error = off",
     ),
 )
-def check_failover_triggers(deployment: Deployment) -> Iterator[Problem]:
+@each_pgpool
+def check_failover_triggers(pgpool: PgpoolInstance) -> Iterator[Problem]:
     """Report settings that detach a server after one broken connection, without a health check.
 
     ``failover_on_backend_error`` is on by default, and was named ``fail_over_on_backend_error`` before 4.0.
     """
-    for pgpool in deployment.pgpools:
-        if all("DISALLOW_TO_FAILOVER" in backend.flags for backend in pgpool.backends):
-            continue
-        key = (
-            "fail_over_on_backend_error"
-            if pgpool["fail_over_on_backend_error"]
-            else "failover_on_backend_error"
-        )
-        if pgpool.is_on(key):
-            yield Problem(pgpool[key])
-        if pgpool.is_on("failover_on_backend_shutdown"):
-            yield Problem(pgpool["failover_on_backend_shutdown"], {"cause": "A call of pg_terminate_backend"})
+    if all("DISALLOW_TO_FAILOVER" in backend.flags for backend in pgpool.backends):
+        return
+    key = (
+        "fail_over_on_backend_error" if pgpool["fail_over_on_backend_error"] else "failover_on_backend_error"
+    )
+    if pgpool.is_on(key):
+        yield Problem(pgpool[key])
+    if pgpool.is_on("failover_on_backend_shutdown"):
+        yield Problem(pgpool["failover_on_backend_shutdown"], {"cause": "A call of pg_terminate_backend"})

@@ -10,10 +10,11 @@ from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.formats.standby_names import StandbyNames, standby_names
 from outlast._internal.deployment.model.conf_files import assignments
 from outlast._internal.deployment.model.deployment import Deployment
-from outlast._internal.deployment.model.pgpool import PgpoolBackend
+from outlast._internal.deployment.model.pgpool import PgpoolBackend, PgpoolInstance
 from outlast._internal.review.comparing import misspelt, repeated
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import MISSPELT_KEY
+from outlast._internal.review.subjects import each_pgpool
 
 _VITAL_KEYS: Final = (
     "failover_command",
@@ -35,10 +36,10 @@ _MODES_WITHOUT_PRIMARY: Final = {
 
 
 @MISSPELT_KEY
-def check_spelling(deployment: Deployment) -> Iterator[Problem]:
+@each_pgpool
+def check_spelling(pgpool: PgpoolInstance) -> Iterator[Problem]:
     """Report a key that looks like a misspelt failover setting. Pgpool-II ignores unknown keys."""
-    for pgpool in deployment.pgpools:
-        yield from misspelt(pgpool.settings, _VITAL_KEYS)
+    yield from misspelt(pgpool.settings, _VITAL_KEYS)
 
 
 @ReviewRule(
@@ -182,12 +183,12 @@ def check_listener(deployment: Deployment) -> Iterator[Problem]:
         good="backend_clustering_mode = 'streaming_replication'",
     ),
 )
-def check_mode(deployment: Deployment) -> Iterator[Problem]:
+@each_pgpool
+def check_mode(pgpool: PgpoolInstance) -> Iterator[Problem]:
     """Report a clustering mode that does not look for the primary, if there are several backends."""
-    for pgpool in deployment.pgpools:
-        mode = pgpool["backend_clustering_mode"]
-        if mode.word in _MODES_WITHOUT_PRIMARY and len(pgpool.backends) > 1:
-            yield Problem(mode, {"effect": _MODES_WITHOUT_PRIMARY[mode.word]})
+    mode = pgpool["backend_clustering_mode"]
+    if mode.word in _MODES_WITHOUT_PRIMARY and len(pgpool.backends) > 1:
+        yield Problem(mode, {"effect": _MODES_WITHOUT_PRIMARY[mode.word]})
 
 
 @ReviewRule(

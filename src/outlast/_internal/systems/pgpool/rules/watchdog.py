@@ -7,18 +7,20 @@ from dataclasses import replace
 from typing import Final
 
 from outlast._internal.deployment.formats.addresses import is_address
+from outlast._internal.deployment.formats.unknown import is_known
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pgpool import PgpoolInstance, node_id_of
 from outlast._internal.review.comparing import differing, repeated
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import DUPLICATE_IDENTITY
+from outlast._internal.review.subjects import for_each, known_to
 from outlast._internal.systems.pgpool.rules.failover import promoting
 
 _SLOW_S: Final = 60
 
 
 def _members(deployment: Deployment) -> list[PgpoolInstance]:
-    return [pgpool for pgpool in deployment.pgpools if pgpool.is_on("use_watchdog")]
+    return known_to(lambda pgpool: pgpool.is_on("use_watchdog"), deployment.pgpools)
 
 
 def _needs_every_member(pgpool: PgpoolInstance) -> bool:
@@ -56,11 +58,11 @@ def check_node_ids(deployment: Deployment) -> Iterator[Problem]:
     example=_example("use_watchdog = off", "use_watchdog = on"),
     is_trade_off=True,
 )
-def check_watchdog_is_on(deployment: Deployment) -> Iterator[Problem]:
+@for_each(promoting)
+def check_watchdog_is_on(pgpool: PgpoolInstance) -> Iterator[Problem]:
     """Report an instance that promotes standbys without the watchdog, and so decides on failovers alone."""
-    for pgpool in promoting(deployment):
-        if not pgpool.is_on("use_watchdog"):
-            yield Problem(pgpool["use_watchdog"])
+    if not pgpool.is_on("use_watchdog"):
+        yield Problem(pgpool["use_watchdog"])
 
 
 @ReviewRule(
@@ -74,11 +76,11 @@ def check_watchdog_is_on(deployment: Deployment) -> Iterator[Problem]:
     source="Pgpool-II's watchdog.c, update_quorum_status",
     example=_example("# hostname2 = '10.0.0.3'", "hostname2 = '10.0.0.3'"),
 )
-def check_member_count(deployment: Deployment) -> Iterator[Problem]:
+@for_each(_members)
+def check_member_count(pgpool: PgpoolInstance) -> Iterator[Problem]:
     """Report a watchdog with two members that loses its quorum when either host fails."""
-    for pgpool in _members(deployment):
-        if _needs_every_member(pgpool):
-            yield Problem(pgpool["use_watchdog"], is_certain=pgpool.settings.root.is_certain)
+    if _needs_every_member(pgpool):
+        yield Problem(pgpool["use_watchdog"], is_certain=pgpool.settings.root.is_certain)
 
 
 @ReviewRule(
@@ -93,16 +95,16 @@ def check_member_count(deployment: Deployment) -> Iterator[Problem]:
     source="Pgpool-II's watchdog.c, compute_failover_consensus",
     example=_example("failover_when_quorum_exists = off", "failover_when_quorum_exists = on"),
 )
-def check_quorum(deployment: Deployment) -> Iterator[Problem]:
+@for_each(_members)
+def check_quorum(pgpool: PgpoolInstance) -> Iterator[Problem]:
     """Report that ``failover_when_quorum_exists`` is off, which lets a minority start a failover.
 
     If the watchdog needs both of its two members for a quorum, the advice is to add a third member first. With the
     setting on and only two members, the loss of a host would end the quorum and prevent the failover.
     """
-    for pgpool in _members(deployment):
-        if not pgpool.is_on("failover_when_quorum_exists"):
-            words = {"first": "Add a third member, and then set"} if _needs_every_member(pgpool) else {}
-            yield Problem(pgpool["failover_when_quorum_exists"], words)
+    if not pgpool.is_on("failover_when_quorum_exists"):
+        words = {"first": "Add a third member, and then set"} if _needs_every_member(pgpool) else {}
+        yield Problem(pgpool["failover_when_quorum_exists"], words)
 
 
 @ReviewRule(
@@ -116,11 +118,11 @@ def check_quorum(deployment: Deployment) -> Iterator[Problem]:
     source="Pgpool-II's watchdog.c, compute_failover_consensus",
     example=_example("failover_require_consensus = off", "failover_require_consensus = on"),
 )
-def check_consensus(deployment: Deployment) -> Iterator[Problem]:
+@for_each(_members)
+def check_consensus(pgpool: PgpoolInstance) -> Iterator[Problem]:
     """Report that ``failover_require_consensus`` is off, so one member's vote starts a failover."""
-    for pgpool in _members(deployment):
-        if not pgpool.is_on("failover_require_consensus"):
-            yield Problem(pgpool["failover_require_consensus"])
+    if not pgpool.is_on("failover_require_consensus"):
+        yield Problem(pgpool["failover_require_consensus"])
 
 
 @ReviewRule(
@@ -136,11 +138,11 @@ def check_consensus(deployment: Deployment) -> Iterator[Problem]:
         "allow_multiple_failover_requests_from_node = on", "allow_multiple_failover_requests_from_node = off"
     ),
 )
-def check_votes(deployment: Deployment) -> Iterator[Problem]:
+@for_each(_members)
+def check_votes(pgpool: PgpoolInstance) -> Iterator[Problem]:
     """Report the setting that lets one member's repeated health check failures count as several votes."""
-    for pgpool in _members(deployment):
-        if pgpool.is_on("allow_multiple_failover_requests_from_node"):
-            yield Problem(pgpool["allow_multiple_failover_requests_from_node"])
+    if pgpool.is_on("allow_multiple_failover_requests_from_node"):
+        yield Problem(pgpool["allow_multiple_failover_requests_from_node"])
 
 
 @ReviewRule(
@@ -154,12 +156,12 @@ def check_votes(deployment: Deployment) -> Iterator[Problem]:
     source="Pgpool-II's wd_lifecheck.c, wd_check_heartbeat",
     example=_example("wd_heartbeat_deadtime = 120", "wd_heartbeat_deadtime = 30"),
 )
-def check_deadtime(deployment: Deployment) -> Iterator[Problem]:
+@for_each(_members)
+def check_deadtime(pgpool: PgpoolInstance) -> Iterator[Problem]:
     """Report a ``wd_heartbeat_deadtime`` of a minute or more, if the life check uses heartbeats."""
-    for pgpool in _members(deployment):
-        seconds = pgpool.number("wd_heartbeat_deadtime")
-        if seconds >= _SLOW_S and pgpool.value("wd_lifecheck_method") == "heartbeat":
-            yield Problem(pgpool["wd_heartbeat_deadtime"], {"seconds": seconds})
+    seconds = pgpool.number("wd_heartbeat_deadtime")
+    if seconds >= _SLOW_S and pgpool.value("wd_lifecheck_method") == "heartbeat":
+        yield Problem(pgpool["wd_heartbeat_deadtime"], {"seconds": seconds})
 
 
 @ReviewRule(
@@ -215,7 +217,7 @@ def check_members_agree(deployment: Deployment) -> Iterator[Problem]:
     members = _members(deployment)
     for number in sorted({backend.number for pgpool in members for backend in pgpool.backends}):
         stated = [pgpool[f"backend_hostname{number}"] for pgpool in members]
-        hosts = [replace(at, value=deployment.addresses.machine(at.text)) for at in stated]
+        hosts = [replace(at, value=deployment.addresses.machine(at.text)) for at in stated if is_known(at)]
         yield from differing(hosts, is_certain=all(is_address(at.text) for at in hosts))
         yield from differing([pgpool[f"backend_port{number}"] for pgpool in members], "5432")
     yield from differing([pgpool.virtual_address for pgpool in members])

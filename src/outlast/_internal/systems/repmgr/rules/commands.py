@@ -8,8 +8,11 @@ from typing import Final
 
 from outlast._internal.deployment.commands import does_nothing, invocations
 from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.formats.unknown import is_known
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.repmgr import RepmgrNode
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.subjects import each_repmgr, known_to
 
 _PROMOTE: Final = "promote_command='repmgr standby promote'"
 _FOLLOW: Final = "follow_command='repmgr standby follow --upstream-node-id=%n'"
@@ -17,7 +20,8 @@ _FOLLOW: Final = "follow_command='repmgr standby follow --upstream-node-id=%n'"
 
 def _automatic(deployment: Deployment, key: str) -> list[FileSetting]:
     """Return the setting ``key`` of every data node that has ``failover=automatic``."""
-    return [node[key] for node in deployment.repmgr_nodes if node.is_automatic and not node.is_witness]
+    nodes = known_to(lambda node: node.is_automatic and not node.is_witness, deployment.repmgr_nodes)
+    return [node[key] for node in nodes if is_known(node[key])]
 
 
 def _is_single(command: str) -> bool:
@@ -48,11 +52,11 @@ def _is_idle(command: str) -> bool:
         good=_PROMOTE,
     ),
 )
-def check_promote_is_set(deployment: Deployment) -> Iterator[Problem]:
+@each_repmgr
+def check_promote_is_set(node: RepmgrNode) -> Iterator[Problem]:
     """Report a node with automatic failover and no ``promote_command``. repmgrd requires it even on a witness."""
-    for node in deployment.repmgr_nodes:
-        if node.is_automatic and not node["promote_command"].text:
-            yield Problem(node["promote_command"])
+    if node.is_automatic and not node["promote_command"].text:
+        yield Problem(node["promote_command"])
 
 
 @ReviewRule(
@@ -65,11 +69,11 @@ def check_promote_is_set(deployment: Deployment) -> Iterator[Problem]:
     source="repmgr's repmgrd-physical.c, do_physical_node_check",
     example=RuleExample(cluster="repmgr", files="repmgr2.conf", bad="follow_command=''", good=_FOLLOW),
 )
-def check_follow_is_set(deployment: Deployment) -> Iterator[Problem]:
+@each_repmgr
+def check_follow_is_set(node: RepmgrNode) -> Iterator[Problem]:
     """Report a node with automatic failover and no ``follow_command``. repmgrd requires it even on a witness."""
-    for node in deployment.repmgr_nodes:
-        if node.is_automatic and not node["follow_command"].text:
-            yield Problem(node["follow_command"])
+    if node.is_automatic and not node["follow_command"].text:
+        yield Problem(node["follow_command"])
 
 
 @ReviewRule(
@@ -87,14 +91,14 @@ def check_follow_is_set(deployment: Deployment) -> Iterator[Problem]:
         good=_PROMOTE,
     ),
 )
-def check_promote_acts(deployment: Deployment) -> Iterator[Problem]:
+@each_repmgr
+def check_promote_acts(node: RepmgrNode) -> Iterator[Problem]:
     """Report a ``promote_command`` that does nothing.
 
     A node that cannot win an election is not reported, because it never runs the command.
     """
-    for node in deployment.repmgr_nodes:
-        if node.may_lead and _is_idle(node["promote_command"].text):
-            yield Problem(node["promote_command"])
+    if node.may_lead and _is_idle(node["promote_command"].text):
+        yield Problem(node["promote_command"])
 
 
 @ReviewRule(
@@ -201,12 +205,12 @@ def check_follow_target(deployment: Deployment) -> Iterator[Problem]:
         good="failover_validation_command='/usr/local/bin/may-promote %n'",
     ),
 )
-def check_validation(deployment: Deployment) -> Iterator[Problem]:
+@each_repmgr
+def check_validation(node: RepmgrNode) -> Iterator[Problem]:
     """Report a ``failover_validation_command`` that always fails, which prevents the node's promotion."""
-    for node in deployment.repmgr_nodes:
-        command = node["failover_validation_command"]
-        if node.may_lead and re.fullmatch(r"(\S*/)?false|exit +[1-9]\d?", command.text.strip()):
-            yield Problem(command)
+    command = node["failover_validation_command"]
+    if node.may_lead and re.fullmatch(r"(\S*/)?false|exit +[1-9]\d?", command.text.strip()):
+        yield Problem(command)
 
 
 @ReviewRule(
@@ -224,15 +228,15 @@ def check_validation(deployment: Deployment) -> Iterator[Problem]:
         good="service_stop_command='sudo systemctl stop postgresql'",
     ),
 )
-def check_sudo(deployment: Deployment) -> Iterator[Problem]:
+@each_repmgr
+def check_sudo(node: RepmgrNode) -> Iterator[Problem]:
     """Report a command that starts with systemctl, without sudo. Normally only root may control system services."""
-    for node in deployment.repmgr_nodes:
-        for key, command in node.settings.entries.items():
-            call = next(invocations(command.text), None) if key.endswith("_command") else None
-            if (
-                call
-                and call.program.endswith("systemctl")
-                and not call.sudo_user
-                and "--user" not in call.arguments
-            ):
-                yield Problem(command)
+    for key, command in node.settings.entries.items():
+        call = next(invocations(command.text), None) if key.endswith("_command") else None
+        if (
+            call
+            and call.program.endswith("systemctl")
+            and not call.sudo_user
+            and "--user" not in call.arguments
+        ):
+            yield Problem(command)

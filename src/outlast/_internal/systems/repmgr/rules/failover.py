@@ -12,6 +12,7 @@ from outlast._internal.deployment.model.repmgr import RepmgrNode
 from outlast._internal.deployment.releases import is_older
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import NEVER_PROMOTED, NO_CANDIDATE
+from outlast._internal.review.subjects import each_repmgr, for_each, known_to
 from outlast._internal.systems.repmgr.conf_values import attempts_for_consensus
 
 _MODES: Final = ("automatic", "manual")
@@ -39,7 +40,7 @@ def _data_nodes(deployment: Deployment) -> list[RepmgrNode]:
 
 
 def _automatic_nodes(deployment: Deployment) -> list[RepmgrNode]:
-    return [node for node in _data_nodes(deployment) if node.is_automatic]
+    return known_to(lambda node: node.is_automatic, _data_nodes(deployment))
 
 
 def _nodes_with_safeguards(deployment: Deployment) -> list[RepmgrNode]:
@@ -148,13 +149,13 @@ def check_barred_nodes(deployment: Deployment) -> Iterator[Problem]:
         cluster="repmgr", files="repmgr2.conf", bad="failover=Automatic", good="failover=automatic"
     ),
 )
-def check_failover_value(deployment: Deployment) -> Iterator[Problem]:
+@each_repmgr
+def check_failover_value(node: RepmgrNode) -> Iterator[Problem]:
     """Report a ``failover`` value other than ``automatic`` or ``manual``. repmgr compares it case-sensitively."""
-    for node in deployment.repmgr_nodes:
-        mode = node["failover"]
-        is_literal = re.fullmatch(r"[A-Za-z0-9]*|[a-z][-a-z_ ]+", mode.text)
-        if mode and is_literal and mode.text not in _MODES:
-            yield Problem(mode, fix=mode.set_to(mode.word) if mode.word in _MODES else None)
+    mode = node["failover"]
+    is_literal = re.fullmatch(r"[A-Za-z0-9]*|[a-z][-a-z_ ]+", mode.text)
+    if mode and is_literal and mode.text not in _MODES:
+        yield Problem(mode, fix=mode.set_to(mode.word) if mode.word in _MODES else None)
 
 
 @ReviewRule(
@@ -170,11 +171,11 @@ def check_failover_value(deployment: Deployment) -> Iterator[Problem]:
         cluster="repmgr", files="repmgr*.conf", bad="reconnect_attempts=1", good="reconnect_attempts=3"
     ),
 )
-def check_attempts(deployment: Deployment) -> Iterator[Problem]:
+@for_each(_automatic_nodes)
+def check_attempts(node: RepmgrNode) -> Iterator[Problem]:
     """Report ``reconnect_attempts`` of 1 or less. The first attempt follows the failed check without any pause."""
-    for node in _automatic_nodes(deployment):
-        if node.number("reconnect_attempts") <= 1:
-            yield Problem(node["reconnect_attempts"])
+    if node.number("reconnect_attempts") <= 1:
+        yield Problem(node["reconnect_attempts"])
 
 
 @ReviewRule(
@@ -190,17 +191,17 @@ def check_attempts(deployment: Deployment) -> Iterator[Problem]:
         cluster="repmgr", files="repmgr*.conf", bad="reconnect_interval=60", good="reconnect_interval=5"
     ),
 )
-def check_reconnection_time(deployment: Deployment) -> Iterator[Problem]:
+@for_each(_data_nodes)
+def check_reconnection_time(node: RepmgrNode) -> Iterator[Problem]:
     """Report reconnection attempts whose number times their interval exceeds repmgr's default of 60 s.
 
     The problem is located at ``reconnect_attempts`` or ``reconnect_interval``, whichever is set to the larger
     value.
     """
-    for node in _data_nodes(deployment):
-        seconds = node.number("reconnect_attempts") * node.number("reconnect_interval")
-        if seconds > _SLOW_S:
-            stated = [key for key in ("reconnect_attempts", "reconnect_interval") if node[key]]
-            yield Problem(node[max(stated, key=node.number)], {"seconds": seconds})
+    seconds = node.number("reconnect_attempts") * node.number("reconnect_interval")
+    if seconds > _SLOW_S:
+        stated = [key for key in ("reconnect_attempts", "reconnect_interval") if node[key]]
+        yield Problem(node[max(stated, key=node.number)], {"seconds": seconds})
 
 
 @ReviewRule(

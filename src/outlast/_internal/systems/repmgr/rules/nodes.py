@@ -17,6 +17,7 @@ from outlast._internal.deployment.releases import is_older
 from outlast._internal.review.comparing import misspelt, repeated
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import DUPLICATE_IDENTITY, MISSPELT_KEY, SYNTAX
+from outlast._internal.review.subjects import each_repmgr
 
 _VITAL_KEYS: Final = (
     "node_id",
@@ -63,10 +64,10 @@ def check_syntax(deployment: Deployment) -> Iterator[Problem]:
 
 
 @MISSPELT_KEY
-def check_spelling(deployment: Deployment) -> Iterator[Problem]:
+@each_repmgr
+def check_spelling(node: RepmgrNode) -> Iterator[Problem]:
     """Report misspellings of important settings. repmgr logs an unknown setting and otherwise ignores it."""
-    for node in deployment.repmgr_nodes:
-        yield from misspelt(node.settings, _VITAL_KEYS)
+    yield from misspelt(node.settings, _VITAL_KEYS)
 
 
 @DUPLICATE_IDENTITY
@@ -144,16 +145,16 @@ def check_remote_conninfo(deployment: Deployment) -> Iterator[Problem]:
         good="conninfo='host=10.0.0.3 user=repmgr connect_timeout=2'",
     ),
 )
-def check_connect_timeout(deployment: Deployment) -> Iterator[Problem]:
+@each_repmgr
+def check_connect_timeout(node: RepmgrNode) -> Iterator[Problem]:
     """Report a ``conninfo`` without ``connect_timeout``, on a data node with automatic failover.
 
     The primary's ``conninfo`` matters too, because the standbys use it to ping the primary.
     """
-    for node in deployment.repmgr_nodes:
-        if not node["conninfo"].text or "connect_timeout" in node.misspelt_keywords.values():
-            continue  # other rules report a missing conninfo or a misspelt keyword
-        if node.is_automatic and not node.is_witness and node.connect_timeout_s is None:
-            yield Problem(node["conninfo"])
+    if not node["conninfo"].text or "connect_timeout" in node.misspelt_keywords.values():
+        return  # other rules report a missing conninfo or a misspelt keyword
+    if node.is_automatic and not node.is_witness and node.connect_timeout_s is None:
+        yield Problem(node["conninfo"])
 
 
 @ReviewRule(

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast._internal.deployment.formats.conf import has_placeholder
+from outlast._internal.deployment.formats.unknown import is_known
 from outlast._internal.deployment.model.conf_files import is_whole, literal_assignments
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.repmgr import RepmgrNode
@@ -14,6 +14,7 @@ from outlast._internal.deployment.model.repmgr_values import LEAST, REQUIRED, ob
 from outlast._internal.deployment.services import HostService
 from outlast._internal.review.comparing import misspelt
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.subjects import each_repmgr
 
 _REFUSED: Final = "repmgr refuses the file, so repmgrd does not start."
 _VARIABLE: Final = re.compile(r"[A-Z][A-Z0-9_]+")
@@ -32,7 +33,7 @@ def _lacks(node: RepmgrNode, key: str) -> bool:
     A text setting with an empty value counts as missing. An integer setting with an empty value does not, because
     repmgr reads it as 0.
     """
-    return not node[key] if key in LEAST else not node[key].text
+    return not node[key] if key in LEAST or not is_known(node[key]) else not node[key].text
 
 
 @ReviewRule(
@@ -61,7 +62,7 @@ def check_required_keys(deployment: Deployment) -> Iterator[Problem]:
             continue
         mistyped = {problem.words["right"] for problem in misspelt(node.settings, REQUIRED)}
         missing = [key for key in REQUIRED if _lacks(node, key) and key not in mistyped]
-        is_template = any(has_placeholder(node[key].text) for key in REQUIRED if key != "conninfo")
+        is_template = not all(is_known(node[key]) for key in REQUIRED)
         is_certain = not is_template and (len(missing) == 1 or bool(node.version))
         for key in missing:
             yield Problem(node[key], is_certain=is_certain)
@@ -142,16 +143,16 @@ def check_limits(deployment: Deployment) -> Iterator[Problem]:
         cluster="repmgr", files="repmgr2.conf", bad="connection_timeout=2", good="connect_timeout=2"
     ),
 )
-def check_keywords(deployment: Deployment) -> Iterator[Problem]:
+@each_repmgr
+def check_keywords(node: RepmgrNode) -> Iterator[Problem]:
     """Report ``conninfo`` keywords that look like misspellings of libpq keywords.
 
     A keyword that resembles no known keyword is not reported, because a newer libpq may support it.
     """
-    for node in deployment.repmgr_nodes:
-        at = node["conninfo"]
-        for wrong, right in node.misspelt_keywords.items():
-            if right in node.connection:
-                yield Problem(at, {"wrong": wrong, "step": f"Remove it, because {right} is set already."})
-            else:
-                fix = at.substitute(rf"\b{re.escape(wrong)}(?=\s*=)", right)
-                yield Problem(at, {"wrong": wrong, "step": f"Rename it to {right}."}, fix)
+    at = node["conninfo"]
+    for wrong, right in node.misspelt_keywords.items():
+        if right in node.connection:
+            yield Problem(at, {"wrong": wrong, "step": f"Remove it, because {right} is set already."})
+        else:
+            fix = at.substitute(rf"\b{re.escape(wrong)}(?=\s*=)", right)
+            yield Problem(at, {"wrong": wrong, "step": f"Rename it to {right}."}, fix)

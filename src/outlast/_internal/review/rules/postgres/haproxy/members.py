@@ -75,7 +75,7 @@ def _missing_nodes(
 
 def _misaddressed(backend: HaproxyBackend, node: DatabaseNode) -> Server | None:
     """Return the server that is named after ``node`` but has a different IP address, or None."""
-    named = (server for server in backend.servers if server.name == node.name and is_address(server.host))
+    named = (server for server in backend.servers if node.is_named(server.name) and is_address(server.host))
     elsewhere = (server for server in named if server.host != node.host)
     return next(elsewhere, None) if is_address(node.host) else None
 
@@ -129,11 +129,11 @@ def check_missing_servers(haproxy: HaproxyConfig, deployment: Deployment) -> Ite
             if is_disputed or _misaddressed(backend, node):
                 continue
             fix = _server_like(*_listed_nodes(backend, haproxy, deployment).popitem(), node, deployment)
-            if any(server.name == node.name for server in backend.servers):
+            if any(node.is_named(server.name) for server in backend.servers):
                 fix = None  # HAProxy rejects a second server of that name
             is_used = is_main(backend, haproxy) or (backend.selects_primary and bool(backend.ports))
             is_certain = is_used and not _strays(backend, haproxy, deployment)
-            words = {"backend": backend.name, "node": node.name, "host": node.host}
+            words = {"backend": backend.name, "node": node.label, "host": node.host}
             yield Problem(setting_at(backend.section.at), words, fix, is_certain)
 
 
@@ -151,7 +151,7 @@ def _server_like(
     is_short_name = not re.search("[.:]", host)
     if is_short_name and model.host in server.host:
         host = server.host.replace(model.host, host)
-    return copy_server(server.at, node.name, server.host, host)
+    return copy_server(server.at, node.label, server.host, host)
 
 
 @HBA_REPLICATION
@@ -197,7 +197,7 @@ def check_addresses(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[
             if server and not _is_disputed(backend, server, haproxy, deployment):
                 fix = replace_text(server.at, server.host, node.host, start=2)
                 is_certain = is_main(backend, haproxy) and server.is_certain
-                yield Problem(setting_at(server.at), {"node": node.name, "host": node.host}, fix, is_certain)
+                yield Problem(setting_at(server.at), {"node": node.label, "host": node.host}, fix, is_certain)
 
 
 @ReviewRule(
@@ -304,7 +304,7 @@ def check_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Prob
             continue
         fix = replace_text(server.at, f":{server.port}", f":{node.port}", start=2)
         is_certain = server.is_certain and any(other.port == node.port for other in backend.servers)
-        yield Problem(setting_at(server.at), {"node": node.name, "port": node.port}, fix, is_certain)
+        yield Problem(setting_at(server.at), {"node": node.label, "port": node.port}, fix, is_certain)
 
 
 def _missed_pooler(
@@ -397,7 +397,7 @@ def check_disabled(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[P
         if option in server.options:
             fix = remove_option(server.options[option][1], option)
             is_certain = server.is_certain and "agent-check" not in server.options
-            yield Problem(setting_at(server.at), {"node": node.name}, fix, is_certain)
+            yield Problem(setting_at(server.at), {"node": node.label}, fix, is_certain)
 
 
 @ReviewRule(

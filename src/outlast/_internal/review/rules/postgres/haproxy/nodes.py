@@ -18,7 +18,7 @@ def node_of(server: Server, deployment: Deployment) -> DatabaseNode | None:
     nodes = [node for node in deployment.nodes if node.host and node.host == machine(server.database_host)]
     if len(nodes) > 1:
         nodes = [node for node in nodes if node.port == server.port]
-    nodes += [node for node in deployment.nodes if node.name and node.name == machine(server.host)]
+    nodes += [node for node in deployment.nodes if node.is_named(machine(server.host))]
     return nodes[0] if nodes else None
 
 

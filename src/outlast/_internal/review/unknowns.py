@@ -1,0 +1,51 @@
+"""Hides from the rules each value that a variable, a template or an entrypoint decides."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Final
+
+from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.unknown import as_unknown
+from outlast._internal.deployment.model.deployment import Deployment
+
+_PLACEHOLDER: Final = re.compile(rf"{ANY_PLACEHOLDER.pattern}|<[\w .-]+>|\{{[\w.-]+\}}|\b__\w+__\b")
+_FREE_TEXT: Final = re.compile(r"command|cmd|callbacks|pre_promote|conninfo|(?i:password)|authkey|pg_hba")
+"""Matches the keys whose text still means something if a part of it looks like a variable."""
+
+
+def with_unknown_values(deployment: Deployment) -> Deployment:
+    """Return a copy of a deployment in which the settings that the files leave open hold an ``UnknownValue``."""
+    copy = replace(deployment)
+    # The cluster's layout follows from the text as it is written: `$HOST:5432` still names a port.
+    copy.resolve_layout()
+    for settings in set(_settings_in(copy)):
+        unknown = {key: as_unknown(at) for key, at in settings.entries.items() if _is_open(at)}
+        settings.entries = settings.entries | unknown
+    for node in copy.nodes:
+        if not node.name or _PLACEHOLDER.search(node.name):
+            node.name = as_unknown(node.parameters.root).value
+    return copy
+
+
+def _settings_in(deployment: Deployment) -> Iterator[FileSettings]:
+    patroni = deployment.patroni
+    for node in patroni.nodes:
+        yield from (node.local.settings, node.local.seed, node.postgresql)
+    for dynamic in patroni.reviewed_dynamics:
+        yield from (dynamic.stated, dynamic.settings)
+    yield from (server.settings for server in deployment.parameter_sets)
+    yield from (node.settings for node in deployment.repmgr_nodes)
+    yield from (pgpool.settings for pgpool in deployment.pgpools)
+    yield from (manager.settings for manager in deployment.vip_managers)
+
+
+def _is_open(setting: FileSetting) -> bool:
+    if not setting:
+        return not setting.is_certain  # A variable may override it.
+    find = _PLACEHOLDER.fullmatch if _FREE_TEXT.search(setting.key) else _PLACEHOLDER.search
+    values = setting.value if isinstance(setting.value, list) else [setting.value]
+    return any(find(value) for value in values if isinstance(value, str))
