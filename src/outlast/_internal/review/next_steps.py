@@ -41,7 +41,7 @@ def unreviewable_beside(found: UserClusters) -> Unreviewable | None:
     """
     clusters = [found.strays, *(cluster.loose for cluster in found.clusters if cluster.loose)]
     used = {file.path for cluster in clusters for file in (*cluster.files, *cluster.unreadable)}
-    used |= found.manifests.files
+    used |= found.manifests.files | found.strays.unread.keys()
     rest = [
         Path(file.path)
         for file in candidate_files(found.listing.loose)
@@ -186,12 +186,19 @@ def _refusal(sources: Sequence[str], found: Sequence[Unreviewable]) -> ConfigErr
 
 
 def _steps(found: Sequence[Unreviewable]) -> str:
-    first, *others = found[:_STEPS_MAX]
+    first, others = found[0], [item for item in found[1:_STEPS_MAX] if item.is_deployment]
     deployed = as_deployed_step(first.kind, first.file)
     lines = [str(deployed), f"or, {first.next_step}"] if deployed else [str(first.next_step)]
     for item in others:
         lead = "or," if item.file == first.file else f"for {item.summary} ({item.file}),"
         lines.append(f"{lead} {item.next_step}")
+    rest: dict[str, list[str]] = {}
+    for item in found:
+        if all(item.file != shown.file for shown in (first, *others)):
+            rest.setdefault(item.summary, []).append(str(item.file))
+    if rest:
+        kinds = (f"{summary} ({', '.join(dict.fromkeys(files))})" for summary, files in rest.items())
+        lines.append(f"the other files include {'; '.join(kinds)}")
     return "\n".join(lines)
 
 

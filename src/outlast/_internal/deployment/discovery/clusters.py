@@ -57,6 +57,11 @@ def find_loose_clusters(listing: FileListing) -> tuple[list[LooseCluster], Loose
     projects = _read_projects(
         [file for file in usable if file.kind == "compose" and not file.problem], managers
     )
+    unread = _unread(usable, projects)
+    found, usable, managers = (
+        [file for file in files if file.path not in unread] for files in (found, usable, managers)
+    )
+    listed = [file for file in listed if file.path not in unread]
     clusters = _group(managers, projects, usable)
     finder = CompanionFinder(listed, {file.path: file for file in found})
     for compose, services in projects.items():
@@ -75,8 +80,20 @@ def find_loose_clusters(listing: FileListing) -> tuple[list[LooseCluster], Loose
             names = re.findall(r"\bPATRONI_\w+", file.code)
             cluster.variables.update(names)
             if file.kind not in ("compose", "variables"):
-                cluster.scripted_variables.update(names)
-    return clusters, _strays(unowned, clusters)
+                cluster.scripted_variables.update(re.findall(r"(?<![\w${])PATRONI_\w+", file.code))
+    return clusters, replace(_strays(unowned, clusters), unread=unread)
+
+
+def _unread(files: Sequence[FoundFile], projects: Projects) -> dict[str, str]:
+    """Return the files that containers are given but none reads, each with the reason, unless the user named them."""
+    services = [service for project in projects.values() for service in project]
+    reasons = {path: reason for service in reversed(services) for path, reason in service.unread.items()}
+    unread = {}
+    for file in files:
+        reason = reasons.get(file.listed.absolute_path)
+        if reason and file.listed.root and not any(service.reads(file) for service in services):
+            unread[file.path] = reason
+    return unread
 
 
 def _with_fragments(

@@ -7,6 +7,7 @@ import os
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import product
 from pathlib import Path, PurePosixPath
 from typing import Final
 
@@ -14,11 +15,14 @@ from outlast._internal.base.config.importers.base import is_secret
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.compose.compose_files import load_project
 from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.container_files import copied_files
 from outlast._internal.deployment.compose.long_form import Tree, as_list, as_mapping
 from outlast._internal.deployment.compose.purpose import SERVER, Classified, classify
 from outlast._internal.deployment.compose.variables import Text
+from outlast._internal.deployment.discovery.file_names import without_numbers
 from outlast._internal.deployment.discovery.files import FoundFile
 from outlast._internal.deployment.discovery.kinds import MANAGER_KINDS, STORE_KINDS
+from outlast._internal.deployment.discovery.serving import best_of
 from outlast._internal.deployment.discovery.walk import ListedFile
 from outlast._internal.deployment.formats.settings import FileSetting
 
@@ -36,6 +40,7 @@ class ComposeService:
         inputs: The absolute paths of what the container mounts or copies, and of the files that define it, such as
             its ``env_file``. They may have wildcards.
         managers: The Patroni, repmgr or Pgpool-II files that the container uses.
+        unread: Why the container does not read a file that it is given, by the file's absolute path.
     """
 
     name: str
@@ -44,10 +49,16 @@ class ComposeService:
     stated: dict[str, FileSetting] = field(default_factory=dict)
     inputs: Sequence[str] = ()
     managers: Sequence[FoundFile] = ()
+    unread: dict[str, str] = field(default_factory=dict)
 
     def takes(self, file: ListedFile) -> bool:
         """Return whether a file is among the container's inputs."""
-        return any(_covers(source, file.absolute_path) for source in self.inputs)
+        path = file.absolute_path
+        return path not in self.unread and any(_covers(source, path) for source in self.inputs)
+
+    def reads(self, file: FoundFile) -> bool:
+        """Return whether a program in the container may read a file."""
+        return file in self.managers if file.kind in MANAGER_KINDS else self.takes(file.listed)
 
 
 def _covers(source: str, path: str) -> bool:
@@ -96,11 +107,14 @@ def _service(file: FoundFile, member: Classified, managers: Sequence[FoundFile])
         mount["path"] for mount in as_mapping(container.service.get("volumes")).values() if "path" in mount
     ]
     copies = [source for source, _ in container.stage.copies] if container.stage else []
-    sources = [os.path.abspath(path) for path in (*mounts, *copies)]
+    configs = [given.origin for given in container.files if given.origin and not given.is_inline]
+    sources = [os.path.abspath(path) for path in (*mounts, *copies, *configs)]
+    unread = _hidden_copies(container)
     runs = [
         manager
         for manager in managers
         if member.purpose not in _SUPPORTING
+        and manager.listed.absolute_path not in unread
         and any(_covers(source, manager.listed.absolute_path) for source in sources)
         and (manager.kind in (member.system, member.purpose) or manager.listed.absolute_path in sources)
     ]
@@ -108,6 +122,10 @@ def _service(file: FoundFile, member: Classified, managers: Sequence[FoundFile])
         return
     others = [entry["path"] for entry in as_list(container.service.get("env_file"))]
     others += [container.project.override or file.path, str(Path(file.path).with_name("Dockerfile"))]
+    started = _started_with(container, runs)
+    for spare, read in product(runs, started):
+        if spare not in started and _is_alternative(spare, read, sources):
+            unread[spare.listed.absolute_path] = f"the service {container.name} reads {read.path} instead"
     yield ComposeService(
         name=container.name,
         hosts=frozenset(host.lower() for host in container.hosts),
@@ -118,5 +136,48 @@ def _service(file: FoundFile, member: Classified, managers: Sequence[FoundFile])
             if not value.unset and not is_secret(name)
         },
         inputs=[*sources, *map(os.path.abspath, others)],
-        managers=[manager for manager in runs if container.find(re.escape(manager.listed.name))] or runs,
+        managers=started,
+        unread=unread,
     )
+
+
+def _hidden_copies(container: Container) -> dict[str, str]:
+    """Return the files that the Dockerfile copies to a path that something else covers, each with the reason."""
+    copies = container.stage.copies if container.stage else ()
+    copied = [file for origin, target in copies for file in copied_files(origin, target)]
+    volumes = as_mapping(container.service.get("volumes"))
+    bound = [target.rstrip("/") for target, mount in volumes.items() if "path" in mount]
+    mounted = [os.path.abspath(mount["path"]) for mount in volumes.values() if "path" in mount]
+    hidden = {os.path.abspath(file.origin): file.target for file in copied}
+    for file in container.files:
+        path = os.path.abspath(file.origin)
+        is_covered = any(_covers(target, file.target) for target in bound)
+        if not is_covered or any(_covers(source, path) for source in mounted):
+            hidden.pop(path, None)
+    return {path: f"the service {container.name} replaces its copy at {at}" for path, at in hidden.items()}
+
+
+def _started_with(container: Container, given: Sequence[FoundFile]) -> list[FoundFile]:
+    """Return the files that a container's command, scripts or variables name most exactly, or else all of them."""
+    startup = "\n".join([*(script.text for script in container.startup), *container.env.values()])
+    paths = set(re.findall(r"[\w./-]+", startup))
+    names = {PurePosixPath(path).name for path in paths}
+
+    def exactness(manager: FoundFile) -> tuple[bool, ...]:
+        own = [
+            file for file in container.files if os.path.abspath(file.origin) == manager.listed.absolute_path
+        ]
+        has_name = manager.listed.name in names or any(file.name in names for file in own)
+        return any(file.target in paths for file in own), has_name
+
+    return best_of(given, exactness)
+
+
+def _is_alternative(spare: FoundFile, read: FoundFile, sources: Sequence[str]) -> bool:
+    """Return whether a file is another version of the one that a container reads.
+
+    A copied directory may also hold the files of other nodes or environments, which something else starts.
+    """
+    is_peer = without_numbers(spare.listed.parts) == without_numbers(read.listed.parts)
+    is_meant = spare.listed.absolute_path in sources or spare.listed.parts[:-1] == read.listed.parts[:-1]
+    return spare.kind == read.kind and is_meant and not is_peer and "prod" not in spare.environments

@@ -66,6 +66,9 @@ _ENVIRONMENTS: Final = {
     **dict.fromkeys(("test", "tests", "testing"), "test"),
     **{name: name for name in ("qa", "uat", "preprod", "sandbox", "demo", "ci")},
 }
+_TRIAL_WORDS: Final = _set_of(
+    "test tests testing testdata fixtures molecule ci dev development devcontainer example examples sample samples docs"
+)
 _USUAL_DIRECTORIES: Final = _set_of(
     "patroni postgres postgresql pgsql pg repmgr pgpool ii haproxy pgbouncer keepalived vip manager etcd consul",
     "zookeeper zk dcs ha lb load balancer loadbalancer proxy proxies pooler cluster clusters db database",
@@ -85,6 +88,11 @@ def words_in(names: Iterable[str]) -> set[str]:
 def environments_in(names: Iterable[str]) -> frozenset[str]:
     """Return the environments, such as ``prod``, that file or directory names mention."""
     return frozenset(_ENVIRONMENTS[word] for word in words_in(names) if word in _ENVIRONMENTS)
+
+
+def is_for_trying_out(names: Iterable[str]) -> bool:
+    """Return whether file or directory names suggest tests, examples or development."""
+    return not words_in(names).isdisjoint(_TRIAL_WORDS)
 
 
 def are_usual_directories(names: Iterable[str], own_words: Collection[str]) -> bool:

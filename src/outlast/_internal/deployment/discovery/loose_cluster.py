@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
@@ -24,10 +24,11 @@ class LooseCluster:
         unreadable: The cluster's files that cannot be read.
         left_out: The templates and empty files that were found in place of a configuration file.
         variables: The names of the ``PATRONI_*`` variables that nearby files mention.
-        scripted_variables: The subset of ``variables`` that occur outside Compose and environment files, as in a
+        scripted_variables: The subset of ``variables`` that are set outside Compose and environment files, as in a
             script, and so may change.
         other_services: The containers of the same Compose project that are nodes of other clusters.
         mounted: The real paths of the inputs of the cluster's containers (see ``ComposeService.inputs``).
+        unread: Why no service reads a file, by its path. Only the instance without members has such files.
     """
 
     members: Group
@@ -38,6 +39,7 @@ class LooseCluster:
     scripted_variables: set[str] = field(default_factory=set)
     other_services: set[str] = field(default_factory=set)
     mounted: set[str] = field(default_factory=set)
+    unread: dict[str, str] = field(default_factory=dict)
 
     def add(self, file: FoundFile) -> None:
         """Add a file, unless the cluster already has it under any path.
@@ -53,24 +55,16 @@ class LooseCluster:
         for fragment in file.fragments:
             self.add(fragment)
 
-    def container_variables(self) -> dict[str, list[FileSetting]]:
-        """Return the environment variables that apply to each node's configuration file, by the path of that file.
+    def container_variables(self) -> dict[str, list[list[FileSetting]]]:
+        """Return the environment variables of each container that uses a node's file, by the path of that file.
 
-        If several containers use a file, a variable is included only if it has the same value in all of them.
         Variables that a script or a unit may change are left out.
         """
-        by_file: dict[str, list[Mapping[str, FileSetting]]] = {}
+        by_file: dict[str, list[list[FileSetting]]] = {}
         for member in self.members:
-            by_file.setdefault(member.file.path, []).append(member.variables)
-        shared = {}
-        for path, (first, *others) in by_file.items():
-            shared[path] = [
-                variable
-                for name, variable in first.items()
-                if name not in self.scripted_variables
-                and all(name in other and other[name].value == variable.value for other in others)
-            ]
-        return shared
+            fixed = [at for name, at in member.variables.items() if name not in self.scripted_variables]
+            by_file.setdefault(member.file.path, []).append(fixed)
+        return by_file
 
     def certain_files(self) -> set[str]:
         """Return the real paths of the files that certainly belong to this cluster.

@@ -13,7 +13,7 @@ from outlast._internal.deployment.discovery.file_names import without_numbers
 from outlast._internal.deployment.discovery.files import FoundFile
 from outlast._internal.deployment.formats.addresses import WILDCARDS, host_and_port, machine_of
 from outlast._internal.deployment.formats.conf import conf_values
-from outlast._internal.deployment.formats.patroni import read_local_settings, variable_settings
+from outlast._internal.deployment.formats.patroni import DCS_SECTIONS, read_local_settings, variable_settings
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.formats.values import connection_options, words_of
 from outlast._internal.deployment.releases import version_in
@@ -53,6 +53,7 @@ class ClusterMember:
             parent of those directories. Otherwise it is "".
         service: The member's name in that project.
         variables: The container's environment variables whose values the project sets, except for secrets.
+        is_partial: Whether the file neither names its node nor says how the node finds the others.
     """
 
     file: FoundFile
@@ -70,6 +71,7 @@ class ClusterMember:
     project: str = ""
     service: str = ""
     variables: Mapping[str, FileSetting] = field(default_factory=dict)
+    is_partial: bool = False
 
     @property
     def directory(self) -> tuple[str, ...]:
@@ -108,6 +110,7 @@ def read_member(file: FoundFile, variables: Mapping[str, str]) -> ClusterMember:
         endpoint=f"{host}:{port}",
         hosts=remote_hosts([host]),
         port=port,
+        is_partial=settings.keys().isdisjoint(("node_id", "node", "conninfo")),
     )
 
 
@@ -151,4 +154,5 @@ def patroni_member(file: FoundFile, document: Mapping[str, Any]) -> ClusterMembe
         store_section=section,
         version=next(filter(None, map(version_in, directories)), ""),
         is_standby=None if seed is None else bool(dig(seed, "standby_cluster")),
+        is_partial=not any(key in document for key in ("name", *DCS_SECTIONS)),
     )

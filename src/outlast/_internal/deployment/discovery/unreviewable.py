@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Final
+
+SINGLE_SERVER: Final = "single-server"
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +45,7 @@ class Unreviewable:
     def is_deployment(self) -> bool:
         """Whether the files deploy a cluster.
 
-        Files do not deploy a cluster if they lack a cluster manager, merely mention one, or are unrelated to
-        clusters.
+        Files do not deploy a cluster if they run a single server, lack a cluster manager, merely mention one, or are
+        unrelated to clusters.
         """
-        return self.kind not in ("no-manager", "mention", "nothing")
+        return self.kind not in ("no-manager", "mention", "nothing", SINGLE_SERVER)

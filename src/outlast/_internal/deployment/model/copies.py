@@ -16,6 +16,7 @@ from outlast._internal.deployment.formats.haproxy.words import seconds_of
 from outlast._internal.deployment.formats.hba import parse_rule
 from outlast._internal.deployment.formats.keepalived import KeepalivedStatement
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.unknown import is_known
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.haproxy import HaproxyConfig, setting_at
 from outlast._internal.deployment.model.keepalived import PASSWORD_LENGTH
@@ -43,7 +44,7 @@ ComparableFile = dict[ComparableSetting, FileSetting]
 def comparable_files(deployment: Deployment) -> Iterator[list[ComparableFile]]:
     """Yield, for each kind of file, the normalised files of all hosts. A file that hosts share counts once."""
     groups: list[list[FileSettings]] = [
-        [node.local.stated for node in deployment.patroni.nodes],
+        [node.local.settings for node in deployment.patroni.nodes],
         [node.files.parameters for node in deployment.patroni.nodes],
         [server.parameters for server in deployment.plain_servers.values()],
         [node.settings for node in deployment.repmgr_nodes],
@@ -53,7 +54,7 @@ def comparable_files(deployment: Deployment) -> Iterator[list[ComparableFile]]:
         [manager.settings for manager in deployment.vip_managers],
     ]
     for group in groups:
-        yield _distinct(_of_settings(settings.entries.values()) for settings in group)
+        yield _distinct(_of_settings(filter(is_known, settings.entries.values())) for settings in group)
     yield _distinct(_of_hba(node.hba) for node in deployment.nodes)
     yield _distinct(map(_of_haproxy, deployment.haproxy))
     yield _distinct(map(_of_pgbouncer, deployment.pgbouncer))

@@ -64,7 +64,7 @@ class Deployment:
             wrapped as a service on a host without a name.
         loose_variables: The names of the ``PATRONI_*`` environment variables that the user's files mention. It is
             set only if the files are not arranged by host.
-        container_variables: The variables from Compose that certainly apply to each node's file, by the file's path.
+        container_variables: The variables of each Compose container that uses a node's file, by the file's path.
         unused_files: The configuration files that the user passed, but that no host is known to use.
         placement_error: Why the files could not be assigned to hosts, or None.
         unreviewable: A deployment method that cannot be reviewed, such as an Ansible role with templates. It
@@ -81,7 +81,7 @@ class Deployment:
     stack: Stack
     unplaced: Sequence[HostService] = ()
     loose_variables: Collection[str] = ()
-    container_variables: Mapping[str, Sequence[FileSetting]] = field(default_factory=dict)
+    container_variables: Mapping[str, Sequence[Sequence[FileSetting]]] = field(default_factory=dict)
     unused_files: Sequence[HostFile] = ()
     placement_error: ConfigError | None = None
     unreviewable: Unreviewable | None = None
@@ -244,6 +244,12 @@ class Deployment:
     def repmgr_nodes(self) -> list[RepmgrNode]:
         """Each of the user's configurations of repmgr, including a witness's."""
         return list(map(RepmgrNode.of, self.configured("repmgrd")))
+
+    @property
+    def is_repmgr_pair(self) -> bool:
+        """Whether the files show a primary and one standby under repmgr, but no witness or further server."""
+        hosts = {service.host.name for service in self.running("postgres")} - {""}
+        return [node.is_witness for node in self.repmgr_nodes] == [False, False] and len(hosts) <= 2
 
     @cached_property
     def witness_hosts(self) -> set[str]:

@@ -15,6 +15,7 @@ from typing import Final
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.formats.patroni import VARIABLE_SETTINGS, read_local_settings
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.unknown import is_known
 from outlast._internal.deployment.formats.yaml import YamlLimitError, read_yaml
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.addresses import AddressBook
@@ -101,7 +102,7 @@ class PatroniDeployment:
         configured: One service for each of the user's configuration files.
         loose_variables: The names of the ``PATRONI_*`` variables that the user's files mention, when the files are
             not arranged by host. Such a variable may override any node's configuration file.
-        container_variables: The variables that a Compose project sets for a node's container, by the path of the
+        container_variables: The variables that a Compose project sets for each node's container, by the path of the
             Patroni configuration file that they override.
     """
 
@@ -110,7 +111,7 @@ class PatroniDeployment:
     configured: Sequence[HostService]
     addresses: AddressBook
     loose_variables: Collection[str] = ()
-    container_variables: Mapping[str, Sequence[FileSetting]] = field(default_factory=dict)
+    container_variables: Mapping[str, Sequence[Sequence[FileSetting]]] = field(default_factory=dict)
 
     @cached_property
     def members(self) -> dict[str, PatroniLocalConfig]:
@@ -170,26 +171,31 @@ class PatroniDeployment:
 
     @cached_property
     def configs(self) -> list[PatroniLocalConfig]:
-        """The configurations that the user wrote. Raises YamlLimitError."""
+        """The configurations that the user wrote. Raises YamlLimitError.
+
+        A file that several containers share gives one for each name that their variables set.
+        """
         found = []
         for service in self.configured:
+            containers = self.container_variables.get(service.host.origin_of(service.config), [()])
             try:
-                settings = self._written_settings(service)
+                written = [self._written_settings(service, variables) for variables in containers]
             except YamlLimitError:
                 raise
             except ConfigError:
                 continue  # The rule `syntax` reports this error.
-            found.append(PatroniLocalConfig(settings, service.host.versions.get("patroni", "")))
+            for settings in {settings["name"].text: settings for settings in written}.values():
+                found.append(PatroniLocalConfig(settings, service.host.versions.get("patroni", "")))
         return found
 
-    def _written_settings(self, service: HostService) -> FileSettings:
+    def _written_settings(self, service: HostService, in_container: Sequence[FileSetting]) -> FileSettings:
         """Return a node's settings as the user wrote them, with the overrides from its variables.
 
         If the user's files are not arranged by host, only a Compose project shows which node a variable is for. Any
         other variable may or may not apply to this node, so the setting that it would override is marked as unknown.
         """
         variables = [variable for variable in _variables(service) if variable.file and self.stack.is_by_host]
-        variables += self.container_variables.get(service.host.origin_of(service.config), ())
+        variables += in_container
         settings = read_local_settings(service.config_sources(), variables)
         undecided = set(self.loose_variables) - {variable.key for variable in variables}
         for name in sorted(VARIABLE_SETTINGS.keys() & undecided):
@@ -342,5 +348,5 @@ def _logins(local: PatroniLocalConfig, section: FileSettings) -> dict[str, tuple
 
 def user_name(login: FileSettings) -> str:
     """Return the name of a role, or "" if it is missing or a placeholder."""
-    name = login["username"].text
-    return name if re.fullmatch(r"[\w.-]+", name) else ""
+    name = login["username"]
+    return name.text if is_known(name) and re.fullmatch(r"[\w.-]+", name.text) else ""

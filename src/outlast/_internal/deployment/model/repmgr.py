@@ -108,6 +108,10 @@ class RepmgrNode:
             return is_older(self.version, "4")
         return bool(self["node"] or self["cluster"]) and not self["node_id"]
 
+    def is_older_than(self, release: str) -> bool:
+        """Return whether the node's repmgr is known to predate a release, which must be 4 or later."""
+        return is_older(self.version, release) if self.version else self.is_before_4
+
     @property
     def is_since_5(self) -> bool:
         """Whether the node's repmgr is known to be release 5 or later.

@@ -21,6 +21,7 @@ from outlast._internal.deployment.loose.files import TRANSLATE
 from outlast._internal.deployment.operators.cluster import OperatedCluster
 from outlast._internal.deployment.operators.finding import OperatorManifests, find_manifests
 from outlast._internal.deployment.stack.directory import read_directory, read_file
+from outlast._internal.deployment.stack.ranking import Rank, rank_of_files, rank_of_manifest
 from outlast._internal.deployment.stack.shared_hosts import groups_on, keep_only
 
 
@@ -49,6 +50,18 @@ class UserCluster:
     def scope(self) -> str:
         """The cluster's name in Patroni's DCS, or ""."""
         return self.members[0].key.scope if self.members else ""
+
+    @property
+    def rank(self) -> Rank:
+        """The key that sorts the clusters with the most evidence of high availability first."""
+        return rank_of_files(self.members, self.loose)
+
+    @property
+    def is_fragment(self) -> bool:
+        """Whether a search found only parts of a node's settings, and nothing that starts them."""
+        return bool(self.loose) and all(
+            member.is_partial and member.file.listed.root and not member.project for member in self.members
+        )
 
     @property
     def has_other_manager(self) -> bool:
@@ -80,7 +93,7 @@ class UserClusters:
     """The clusters and other files that were found in the command-line arguments.
 
     Attributes:
-        clusters: The clusters that are described by files such as patroni.yml, sorted by name.
+        clusters: The clusters that are described by files such as patroni.yml, sorted by rank and name.
         strays: The files that belong to no cluster.
         manifests: The clusters in Kubernetes operator manifests. Empty until ``with_manifests`` is called.
     """
@@ -100,18 +113,34 @@ class UserClusters:
             self, manifests=find_manifests(self.listing, [cluster.name for cluster in self.clusters])
         )
 
+    @property
+    def whole(self) -> Sequence[UserCluster]:
+        """The clusters without the fragments, unless there are only fragments."""
+        return [cluster for cluster in self.clusters if not cluster.is_fragment] or self.clusters
+
+    @property
+    def fragment_files(self) -> list[str]:
+        """The files of the partial clusters that only their name selects."""
+        selected = {*self.whole, *self.operated(None)}
+        files = [own.members[0].file.path for own in self.clusters if own not in selected]
+        return files + [own.values.resource.file for own in self.manifests.clusters if own not in selected]
+
     def named(self, name: str) -> list[UserCluster]:
         """Return the clusters called `name`. If there are none, return those whose Patroni scope is `name`."""
         exact = [cluster for cluster in self.clusters if cluster.name == name]
         return exact or [cluster for cluster in self.clusters if cluster.scope == name]
 
     def operated(self, name: str | None) -> list[OperatedCluster]:
-        """Return the operator-managed clusters that `name` selects, or all of them if `name` is None.
+        """Return the operator-managed clusters that `name` selects, or all of them by rank if `name` is None.
 
+        Fragments count among all only if there is nothing else, or if the user named their files.
         The result is empty if `name` also selects one of `clusters`, which takes precedence.
         """
         if name is None:
-            return self.manifests.clusters
+            named = {file.path for file in self.listing.loose if not file.root}
+            found = sorted(self.manifests.clusters, key=rank_of_manifest)
+            whole = [own for own in found if not own.values.is_fragment or own.values.resource.file in named]
+            return whole if whole or self.clusters else found
         return [] if self.named(name) else self.manifests.named(name)
 
     def require(self, name: str) -> list[UserCluster]:
@@ -119,9 +148,7 @@ class UserClusters:
         if clusters := self.named(name):
             self._check_manager(clusters)
             return clusters
-        names = ", ".join(
-            [*(own.name for own in self.clusters), *(own.name for own in self.manifests.clusters)]
-        )
+        names = ", ".join([*(own.name for own in self.whole), *(own.name for own in self.operated(None))])
         raise ConfigError(
             f"the files describe no cluster named {name}",
             key="--cluster",
@@ -164,7 +191,7 @@ class UserClusters:
 
     def chosen(self, name: str | None) -> UserCluster:
         """Return the cluster for a lab. Raises ConfigError unless there is exactly one."""
-        clusters = self.clusters if name is None else self.require(name)
+        clusters = self.whole if name is None else self.require(name)
         if not clusters:
             raise ConfigError(
                 "there is no configuration of Patroni, repmgr or Pgpool-II to run",
@@ -208,7 +235,9 @@ def find_clusters(arguments: Sequence[str]) -> UserClusters:
         _add_live_settings(
             [cluster for cluster in clusters if cluster.scope and not cluster.loose], loose, strays
         )
-    return UserClusters(arguments, listing, sorted(clusters, key=lambda cluster: cluster.name), strays)
+    return UserClusters(
+        arguments, listing, sorted(clusters, key=lambda cluster: (cluster.rank, cluster.name)), strays
+    )
 
 
 def check_live_settings(clusters: Sequence[UserCluster]) -> None:

@@ -41,20 +41,37 @@ def counted(review: Sequence[ReviewItem], *severities: str) -> str:
 
 def add_review(out: Lines, review: Sequence[ReviewItem], *, heading: str = _HEADING) -> None:
     """Add the review's items to a terminal report."""
-    shown = merged(review)
-    specific = {item: places for item, places in shown.items() if not item.is_trade_off}
-    if specific and heading:
+    if heading and not all(item.is_trade_off for item in review):
         out.heading(heading)
-    for item, places in specific.items():
+    _add_findings(out, review, set())
+    _add_trade_offs(out, review)
+
+
+def _add_findings(out: Lines, review: Sequence[ReviewItem], said: set[tuple[str, str]]) -> None:
+    """Add the items that are not trade-offs, by rule. A rule's text that is in ``said`` is not repeated."""
+
+    def once(rule: str, text: str) -> str:
+        is_new = (rule, text) not in said
+        said.add((rule, text))
+        return text if is_new else ""
+
+    shown = merged([item for item in review if not item.is_trade_off])
+    rules = list(dict.fromkeys((item.severity, item.rule) for item in shown))
+    for item in sorted(shown, key=lambda item: rules.index((item.severity, item.rule))):
         lead = (f"{item.severity:8}", _STYLES[item.severity])
-        out.prose(f"{places}: {sentence(item.summary)} [{item.rule}]".removesuffix(" []"), lead=lead)
-        out.prose(sentence(item.consequence), lead=(" " * 8, ""))
-        correction, _, command = item.correction.partition("\n")
+        out.prose(f"{shown[item]}: {sentence(item.summary)} [{item.rule}]".removesuffix(" []"), lead=lead)
+        out.prose(sentence(once(item.rule, item.consequence)), lead=(" " * 8, ""))
+        correction, _, command = once(item.rule, item.correction).partition("\n")
         out.prose(correction if command else sentence(correction), lead=("   Fix  ", "dim"))
         if command:  # print the command unwrapped, so that it can be pasted
             out.line((" " * 8, ""), (command.strip(), ""))
-        out.prose(sentence(item.cost), lead=("   Cost ", "dim"))
-    if trade_offs := {item: places for item, places in shown.items() if item.is_trade_off}:
+        out.prose(sentence(once(item.rule, item.cost)), lead=("   Cost ", "dim"))
+
+
+def _add_trade_offs(out: Lines, review: Sequence[ReviewItem]) -> None:
+    """Add one line for each trade-off, however many clusters make it."""
+    trade_offs = merged([replace(item, cluster="", correction="") for item in review if item.is_trade_off])
+    if trade_offs:
         out.heading("Trade-offs ('outlast show RULE' explains each)")
     for item, places in trade_offs.items():
         lead = (f"{item.severity:8}", _STYLES[item.severity])
@@ -70,13 +87,18 @@ def print_review(console: Console, review: FileReviews) -> None:
     if not clusters:
         add_review(out, review.items)
     else:
+        said: set[tuple[str, str]] = set()
         for cluster in review.clusters:
             own = [item for item in review.items if item.cluster == cluster.name]
-            out.heading(f"Cluster {cluster.name}: {counted(own) or 'nothing found'}")
+            count = counted([item for item in own if not item.is_trade_off])
+            out.heading(f"Cluster {cluster.name}: {count or ('only trade-offs' if own else 'nothing found')}")
             files = ", ".join(cluster.files[:_FILES_SHOWN])
             if len(cluster.files) > _FILES_SHOWN:
                 files += ", …"
             out.prose(files, "dim")
-            add_review(out, own, heading="")
-        add_review(out, [item for item in review.items if not item.cluster], heading="In no cluster")
+            _add_findings(out, own, said)
+        if rest := [item for item in review.items if not item.cluster and not item.is_trade_off]:
+            out.heading("In no cluster")
+            _add_findings(out, rest, said)
+        _add_trade_offs(out, review.items)
     out.print()

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.wording import plural
 from outlast._internal.deployment.discovery.file_names import is_other_material
 from outlast._internal.deployment.discovery.files import FoundFile
 from outlast._internal.deployment.formats.settings import Edit, FileSetting
@@ -24,6 +25,7 @@ from outlast._internal.deployment.stack.clusters import (
 )
 from outlast._internal.deployment.stack.facts import delays
 from outlast._internal.deployment.stack.patches import patched
+from outlast._internal.deployment.stack.ranking import rank_of_manifest
 from outlast._internal.results.history.review import FileReviews, ReviewedCluster, ReviewItem
 from outlast._internal.review.engine import check_deployment, item_of
 from outlast._internal.review.files.neighbours import neighbours_of
@@ -101,7 +103,8 @@ def review_found(
     manifests = found.manifests
     operated = found.operated(cluster)
     is_only_operated = bool(cluster and operated)
-    for subject in (*(() if is_only_operated else subjects_of(found, cluster)), *operated):
+    subjects = () if is_only_operated else subjects_of(found, cluster)
+    for subject in sorted((*subjects, *operated), key=_rank):
         if isinstance(subject, OperatedCluster):
             findings = findings_in_manifest(subject, rto_s)
             clusters.append(
@@ -118,7 +121,7 @@ def review_found(
         nowhere = Problem(FileSetting("", found.arguments[0]))
         items.append(item_of(NO_MANAGER, nowhere, Deployment(Stack(""))))
     if cluster is None:
-        items += _syntax_errors(manifests)
+        items += [*_syntax_errors(manifests), *_skipped(found)]
         rest = Deployment(Stack(""), unreviewable=unreviewable_beside(found))
         items += [item_of(check_rendered.rule, problem, rest) for problem in check_rendered.find(rest)]
     if found.clusters and not is_only_operated:
@@ -138,6 +141,25 @@ def findings_in_manifest(cluster: OperatedCluster, rto_s: float | None) -> Deplo
     """Review a cluster that a Kubernetes operator runs."""
     deployment = Deployment(Stack(cluster.values.resource.file), operated=replace(cluster, rto_s=rto_s))
     return DeploymentFindings(deployment, check_deployment(deployment))
+
+
+def _rank(subject: UserCluster | OperatedCluster | FoundFile) -> tuple[bool, ...]:
+    if isinstance(subject, OperatedCluster):
+        return rank_of_manifest(subject)
+    return subject.rank if isinstance(subject, UserCluster) else ()
+
+
+def _skipped(found: UserClusters) -> list[ReviewItem]:
+    """Return a note for each file that no service reads, and one for all fragments of clusters."""
+    reasons = dict(found.strays.unread)
+    if files := found.fragment_files:
+        reasons[files[0]] = f"{plural(len(files), 'fragment')} of a cluster, as in this file"
+    return _not_reviewed(reasons)
+
+
+def _not_reviewed(reasons: Mapping[str, str]) -> list[ReviewItem]:
+    problems = (Problem(FileSetting("", file), {"reason": reason}) for file, reason in reasons.items())
+    return [item_of(check_used.rule, problem, Deployment(Stack(""))) for problem in problems]
 
 
 def _syntax_errors(manifests: OperatorManifests) -> Iterator[ReviewItem]:
@@ -161,17 +183,16 @@ def _unused_arguments(
     used = {file.real_path for group in groups for file in (*group.files, *group.unreadable, *group.left_out)}
     used -= {file.real_path for other in found.clusters for file in other.named_live_settings}
     used.update(map(os.path.realpath, reported))
-    stack = Stack("")
+    reasons = {}
     for file in found.listing.loose:
         if not file.root and not is_other_material(file.name) and os.path.realpath(file.path) not in used:
-            stack.unused[file.path] = f"not tied to the cluster {cluster}" if cluster else _UNMATCHED
-    deployment = Deployment(stack)
-    return [item_of(check_used.rule, problem, deployment) for problem in check_used.find(deployment)]
+            reasons[file.path] = f"not tied to the cluster {cluster}" if cluster else _UNMATCHED
+    return _not_reviewed(reasons)
 
 
 def subjects_of(found: UserClusters, cluster: str | None) -> Iterator[UserCluster | FoundFile]:
     """Yield the named cluster, or else all clusters and each file that belongs to no cluster. Raises ConfigError."""
-    clusters = found.clusters if cluster is None else found.require(cluster)
+    clusters = found.whole if cluster is None else found.require(cluster)
     check_live_settings(clusters)
     yield from clusters
     if cluster is None:

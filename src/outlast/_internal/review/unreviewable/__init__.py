@@ -27,14 +27,15 @@ def describe(paths: Sequence[Path]) -> list[Unreviewable]:
 
 def describe_deployments(paths: Sequence[Path]) -> list[Unreviewable]:
     """Like ``describe``, but without the fallback for files that deploy no cluster. The list may be empty."""
-    return _deployments_in(read_repository(paths))
+    return [item for item in _deployments_in(read_repository(paths)) if item.is_deployment]
 
 
 def _deployments_in(repository: RepositoryFiles) -> list[Unreviewable]:
     found = [*find_ansible(repository), *find_kubernetes(repository), *find_compose(repository)]
+    singles = [item for item in found if not item.is_deployment]
     # If Ansible, Kubernetes or Compose was found, templates and scripts are assumed to belong to that tool.
-    found = found or find_provisioning(repository)
+    found = [item for item in found if item.is_deployment] or find_provisioning(repository)
     by_command: dict[str, Unreviewable] = {}
     for item in sorted(found, key=lambda item: not item.holds_settings):
         by_command.setdefault(item.next_step.command, item)
-    return list(by_command.values())
+    return [*by_command.values(), *singles]

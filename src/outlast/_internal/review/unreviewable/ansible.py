@@ -11,6 +11,7 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.discovery.unreviewable import NextStep, Unreviewable
 from outlast._internal.deployment.formats.ansible import Inventory
 from outlast._internal.review.unreviewable.repository import (
+    PATRONI,
     RepositoryFile,
     RepositoryFiles,
     manager_of,
@@ -32,9 +33,11 @@ _OWN_VARIABLES: Final = ("with_haproxy_load_balancing", "pg_cluster:")
 
 Such a repository can be imported despite its templates, because Outlast's importers know what they generate.
 """
-_CLUSTER_GROUP: Final = re.compile(
-    r"postgres|patroni|repmgr|database|etcd|consul|zookeeper|proxy|balancer|bouncer|keepalived"
-    r"|(?<![a-z])(pg\w*|psql|db|dbs|dbservers?|dcs|lb|master|primary|replicas?|standbys?|slaves?|witness)(?![a-z])"
+_STORE_GROUP: Final = re.compile(r"etcd|consul|zookeeper|(?<![a-z])dcs(?![a-z])")
+_PROXY_GROUP: Final = re.compile(r"proxy|balancer|bouncer|keepalived|(?<![a-z])lb(?![a-z])")
+_SERVER_GROUP: Final = re.compile(
+    r"postgres|patroni|repmgr|database"
+    r"|(?<![a-z])(pg\w*|psql|db|dbs|dbservers?|master|primary|replicas?|standbys?|slaves?|witness)(?![a-z])"
 )
 _OTHER_GROUP: Final = re.compile(
     r"backrest|backup|barman|admin|monitor|exporter|mysql|maria|mongo|redis|k8s|kube"
@@ -125,7 +128,7 @@ def _collect_steps(repository: RepositoryFiles, when: str) -> list[tuple[Reposit
     """
     steps: list[tuple[RepositoryFile | None, NextStep]] = []
     for inventory in _in_use(repository.of("inventory"))[:TRIALS_MAX]:
-        if hosts := _ssh_destinations(inventory):
+        if hosts := _ssh_destinations(inventory, repository):
             steps.append((inventory, collect_step(when, hosts)))
     if steps:
         return steps
@@ -133,12 +136,11 @@ def _collect_steps(repository: RepositoryFiles, when: str) -> list[tuple[Reposit
     return [(None, vagrant_step(vagrantfiles[0].path) if vagrantfiles else collect_step(when))]
 
 
-def _ssh_destinations(file: RepositoryFile) -> list[str]:
+def _ssh_destinations(file: RepositoryFile, repository: RepositoryFiles) -> list[str]:
     """Return the cluster's hosts as arguments for ``outlast collect``, or [] if they cannot be determined."""
     try:
         inventory = Inventory(Source(str(file.path), file.text))
-        groups = _cluster_groups(list(inventory.groups))
-        hosts = list(inventory.hosts(*groups) or inventory.hosts(*inventory.groups))
+        hosts = list(inventory.hosts(*_cluster_groups(inventory, repository)))
         if len(hosts) > _HOSTS_MAX:
             return []
         destinations = [
@@ -150,12 +152,22 @@ def _ssh_destinations(file: RepositoryFile) -> list[str]:
     return list(dict.fromkeys(destinations)) if all(destinations) else []
 
 
-def _cluster_groups(names: Sequence[str]) -> list[str]:
-    return [
-        name
-        for name in names
-        if _CLUSTER_GROUP.search(name.lower()) and not _OTHER_GROUP.search(name.lower())
-    ]
+def _cluster_groups(inventory: Inventory, repository: RepositoryFiles) -> list[str]:
+    """Return the groups of the cluster's hosts. An inventory without database servers is for something else."""
+    filled = [name for name in inventory.groups if inventory.hosts(name)]
+    names = [name for name in filled if not _OTHER_GROUP.search(name.lower())]
+    plays = "\n".join(file.text for file in _in_use(repository.of("playbook")))
+    targets = set(re.findall(r"""(?m)^[- ]+hosts:[ \["']*([\w-]+)""", plays)) - {"all", "localhost"}
+    parts = [name for name in names if _PROXY_GROUP.search(name.lower())]
+    stores = [name for name in names if _STORE_GROUP.search(name.lower())]
+    servers = [name for name in names if _SERVER_GROUP.search(name.lower())]
+    if not servers and not any(_SERVER_GROUP.search(target.lower()) for target in targets):
+        if not targets:
+            return names if names == filled else []
+        servers = [name for name in names if name in targets and name not in (*parts, *stores)]
+    if manager_of(repository.files) in (PATRONI, ""):
+        parts += stores
+    return [name for name in names if name in (*servers, *parts)] if servers else []
 
 
 def _destination(host: str, variables: Mapping[str, object]) -> str:

@@ -25,7 +25,6 @@ from outlast._internal.review.unreviewable.steps import (
 )
 
 _STARTUP_ROLES: Final = ("script", "dockerfile", "template")
-_REPLICATION: Final = r"(?i)pg_auto_?(failover|ctl)|pg_basebackup|POSTGRES(QL)?_REPLICATION_MODE"
 _OTHER_SERVICE: Final = re.compile(
     r"etcd|consul|zookeeper|haproxy|bouncer|exporter|admin|barman|backup|backrest"
 )
@@ -34,6 +33,7 @@ _OTHER_SERVICE: Final = re.compile(
 def find_compose(repository: RepositoryFiles) -> Iterator[Unreviewable]:
     """Describe up to ``TRIALS_MAX`` Compose projects that run a PostgreSQL cluster, once per suggested command."""
     projects = [file for file in repository.of("compose") if ".override." not in file.path.name]
+    projects.sort(key=lambda file: file.rank)
     for project in [file for file in projects if file.mentions or file.has(r"(?i)postgres|\bpg|build:")][
         :TRIALS_MAX
     ]:
@@ -41,7 +41,7 @@ def find_compose(repository: RepositoryFiles) -> Iterator[Unreviewable]:
         if not project.has(r"\bbuild:|entrypoint|\.sh\b"):
             startup = []
         manager = manager_of([_without_labels(project), *startup])
-        if not manager and not any(file.has(_REPLICATION) for file in (project, *startup)):
+        if not manager and not any(file.replicates for file in (_without_labels(project), *startup)):
             continue
         is_generated = any(file.configures for file in startup)
         means = "a script or a template" if is_generated else "variables or its images"

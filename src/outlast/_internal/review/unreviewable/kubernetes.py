@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import Final
 
-from outlast._internal.deployment.discovery.unreviewable import NextStep, Unreviewable
+from outlast._internal.deployment.discovery.unreviewable import SINGLE_SERVER, NextStep, Unreviewable
 from outlast._internal.deployment.operators.cloudnative import CloudNativeCluster
 from outlast._internal.deployment.operators.cluster import OperatedCluster
 from outlast._internal.deployment.operators.kinds import cluster_type_in, may_be_template
@@ -22,6 +23,7 @@ from outlast._internal.review.unreviewable.steps import (
     TRIALS_MAX,
     argument,
     attach_step,
+    collect_step,
     print_command,
     translation_step,
 )
@@ -36,28 +38,32 @@ _LABEL: Final = re.compile(rf"^[ \t]+cluster-name:{_NAME}", re.MULTILINE)
 def find_kubernetes(repository: RepositoryFiles) -> Iterator[Unreviewable]:
     """Yield the first few charts, files of values and manifests that deploy a PostgreSQL cluster."""
     in_charts: set[RepositoryFile] = set()
-    charts = []
-    operated = [file.path for file in repository.of("manifest") if _operator_of(file)]
-    for chart in sorted(
-        repository.of("chart"),
-        key=lambda chart: not any(chart.path.parent in path.parents for path in operated),
-    ):
-        files = repository.below(chart.path.parent)
-        if chart not in in_charts and (found := _chart(chart, files)):
-            charts.append(found)
-        in_charts.update(files)
-        if len(charts) == TRIALS_MAX:
-            break
-    yield from charts
+    charts: dict[RepositoryFile, list[RepositoryFile]] = {}
+    for chart in repository.of("chart"):
+        if chart not in in_charts:
+            charts[chart] = [file for file in repository.below(chart.path.parent) if file.role != "document"]
+            in_charts.update(charts[chart])
+    ranked = sorted(charts, key=lambda chart: _rank_of_chart(charts[chart]))
+    yield from islice(filter(None, (_chart(chart, charts[chart]) for chart in ranked)), TRIALS_MAX)
     outside = [file for file in repository.of("manifest", "values", "template") if file not in in_charts]
     outside = [file for file in outside if file.role != "template" or _operator_of(file)]
     relevant = [file for file in outside if file.mentions or re.search("(?i)postgres|cloudnative", file.text)]
+    relevant.sort(key=lambda file: (not _operator_of(file), file.rank))
     for file in [file for file in relevant if _operator_of(file) or _has_values(file)][:TRIALS_MAX]:
         if found := _release(file):
             yield found
     startup = repository.of("script", "dockerfile")
     for file in [file for file in relevant if file.mentions and _WORKLOAD.search(file.text)][:TRIALS_MAX]:
         yield from _workloads(file, [*relevant, *startup])
+
+
+def _rank_of_chart(files: Sequence[RepositoryFile]) -> tuple[bool, int]:
+    return not any(map(_operator_of, files)), -sum(file.replicates for file in files)
+
+
+def _single_server(file: RepositoryFile) -> Unreviewable:
+    summary, step = "a Helm chart with a single PostgreSQL server", collect_step("from a running cluster")
+    return Unreviewable(SINGLE_SERVER, file.path, summary, step, holds_settings=False)
 
 
 def _chart(chart: RepositoryFile, files: Sequence[RepositoryFile]) -> Unreviewable | None:
@@ -72,6 +78,8 @@ def _chart(chart: RepositoryFile, files: Sequence[RepositoryFile]) -> Unreviewab
         return Unreviewable("helm", chart.path, f"a Helm chart for {operator.OPERATOR}", rendering)
     manager = manager_of(files)
     values = next((file for file in files if file.path == directory / "values.yaml"), None)
+    if values and values.has("^postgresql:") and not any(file.replicates for file in files):
+        return _single_server(chart)
     step = translation_step(values.path) if values and "postgres" in values.text.lower() else None
     if not step and not manager:
         return None
@@ -96,6 +104,8 @@ def _release(file: RepositoryFile) -> Unreviewable | None:
     if file.has(_CLOUDNATIVE_CHART) and file.has("cloudnative-pg|cnpg"):
         summary = "a release of CloudNativePG's chart for a cluster"
         return Unreviewable("helm", file.path, summary, live_step(CloudNativeCluster))
+    if file.has(r"^ *architecture: *standalone") and not file.replicates:
+        return _single_server(file)
     step = translation_step(file.path)
     manager = manager_of([file])
     if not step and not manager:

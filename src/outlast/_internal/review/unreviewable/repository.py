@@ -17,6 +17,7 @@ from outlast._internal.base.config.formats.templates import placeholder_in
 from outlast._internal.base.config.formats.text import decode_leniently
 from outlast._internal.base.config.user_files import read_bounded
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.file_names import is_for_trying_out
 
 PATRONI: Final = "Patroni"
 REPMGR: Final = "repmgr"
@@ -38,6 +39,11 @@ _SETTING_WORDS: Final = ("restapi:", "bootstrap:", "conninfo", "backend_", "sr_c
 """A fast prefilter for ``_SETTINGS``: a manager's configuration contains at least one of these words."""
 _CLOUDNATIVE: Final = r"cnpg\.io|cloudnative-pg|k8s\.enterprisedb\.io"
 """Matches CloudNativePG manifests. They have bootstrap and postgresql keys, so they could pass for Patroni's file."""
+
+_REPLICATION: Final = (
+    r"(?i)pg_auto_?(failover|ctl)|pg_basebackup|POSTGRES(QL)?_REPLICATION_MODE"
+    r"""|^ *architecture: *["']?replication|^ *replication:\s+enabled: *true|^ *postgresql-?ha:"""
+)
 
 _YAML: Final = (".yml", ".yaml")
 _TEMPLATES: Final = (
@@ -100,6 +106,16 @@ class RepositoryFile:
         if PATRONI in managers and self.has(_CLOUDNATIVE) and not self.has(r"^[ \t]*(restapi|scope|dcs):"):
             managers.remove(PATRONI)
         return next(iter(managers), "")
+
+    @cached_property
+    def rank(self) -> tuple[bool, ...]:
+        """The key that sorts the files with the most evidence of high availability first."""
+        return not self.mentions, not self.replicates, is_for_trying_out(self.path.parts[-3:])
+
+    @cached_property
+    def replicates(self) -> bool:
+        """Whether the file names a cluster manager, or sets up replication without one."""
+        return bool(self.mentions) or self.has(_REPLICATION)
 
     @cached_property
     def role(self) -> str:

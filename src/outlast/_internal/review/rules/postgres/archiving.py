@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.postgres.archive_commands import stores_nothing
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
@@ -22,8 +23,9 @@ _HIDES_FAILURE: Final = re.compile(r"(?s).*(\|\||;) *((/usr)?(/bin/)?true|exit 0
 def _archive_commands(deployment: Deployment) -> Iterator[tuple[FileSetting, str]]:
     """Yield the ``archive_command`` setting and its text for each server that archives with a command."""
     for server in deployment.parameter_sets:
-        if server.archives and not server.string("archive_library"):
-            yield server["archive_command"], server.string("archive_command")
+        with skipping_unknown:
+            if server.archives and not server.string("archive_library"):
+                yield server["archive_command"], server.string("archive_command")
 
 
 @ReviewRule(

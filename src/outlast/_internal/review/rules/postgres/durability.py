@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from outlast._internal.deployment.formats.standby_names import standby_names
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.parameters import ServerParameters
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
@@ -14,7 +15,7 @@ from outlast._internal.review.rules.deployment.shared import (
     NO_SPARE_SYNC_STANDBY,
     SPARE_STANDBY_FIRST,
 )
-from outlast._internal.review.subjects import each_server
+from outlast._internal.review.subjects import each_server, known_to
 
 
 @ReviewRule(
@@ -59,13 +60,14 @@ def check_full_page_writes(deployment: Deployment) -> Iterator[Problem]:
     The finding is only a warning unless Patroni uses pg_rewind.
     """
     live = deployment.patroni.live
-    uses_rewind = any(node.uses_rewind for node in deployment.patroni.nodes)
+    uses_rewind = bool(known_to(lambda node: node.uses_rewind, deployment.patroni.nodes))
     if live and not deployment.patroni.nodes:
         uses_rewind = bool(live.settings["postgresql.use_pg_rewind"].value)
     for server in deployment.parameter_sets:
-        if server.boolean("full_page_writes") is False:
-            at = server["full_page_writes"]
-            yield Problem(at, fix=at.set_to("on"), is_certain=uses_rewind)
+        with skipping_unknown:
+            if server.boolean("full_page_writes") is False:
+                at = server["full_page_writes"]
+                yield Problem(at, fix=at.set_to("on"), is_certain=uses_rewind)
 
 
 @COMMIT_SKIPS_STANDBY
@@ -174,9 +176,10 @@ def check_asynchronous(deployment: Deployment) -> Iterator[Problem]:
     has_spare_standby = max(deployment.data_node_count, len(deployment.nodes)) > 2
     first = "" if has_spare_standby else SPARE_STANDBY_FIRST
     for server in deployment.parameter_sets:
-        if not server.has_patroni and not server.is_synchronous:
-            names = "*" if server.is_older_than(10) else "ANY 1 (*)"
-            yield Problem(server["synchronous_standby_names"], {"names": names, "first": first})
+        with skipping_unknown:
+            if not server.has_patroni and not server.is_synchronous:
+                names = "*" if server.is_older_than(10) else "ANY 1 (*)"
+                yield Problem(server["synchronous_standby_names"], {"names": names, "first": first})
 
 
 @NO_SPARE_SYNC_STANDBY
@@ -186,10 +189,11 @@ def check_spare_standby(deployment: Deployment) -> Iterator[Problem]:
         return
     standbys = deployment.data_node_count - 1
     for server in deployment.parameter_sets:
-        wanted = standby_names(server.string("synchronous_standby_names"))
-        eligible = standbys if "*" in wanted.names else min(standbys, len(wanted.names))
-        if wanted.count and wanted.count >= eligible and not server.manager_sets_sync:
-            yield Problem(server["synchronous_standby_names"], is_certain=wanted.count > standbys)
+        with skipping_unknown:
+            wanted = standby_names(server.string("synchronous_standby_names"))
+            eligible = standbys if "*" in wanted.names else min(standbys, len(wanted.names))
+            if wanted.count and wanted.count >= eligible and not server.manager_sets_sync:
+                yield Problem(server["synchronous_standby_names"], is_certain=wanted.count > standbys)
 
 
 @ReviewRule(
@@ -217,9 +221,10 @@ def check_standby_names(deployment: Deployment) -> Iterator[Problem]:
         return
     known = {"*", *(str(node.name).lower() for node in nodes)}
     for server in map(ServerParameters.of, nodes):
-        listed = standby_names(server.string("synchronous_standby_names")).names
-        if unknown := sorted(name for name in listed if name.lower() not in known):
-            yield Problem(server["synchronous_standby_names"], {"names": ", ".join(unknown)})
+        with skipping_unknown:
+            listed = standby_names(server.string("synchronous_standby_names")).names
+            if unknown := sorted(name for name in listed if name.lower() not in known):
+                yield Problem(server["synchronous_standby_names"], {"names": ", ".join(unknown)})
 
 
 @ReviewRule(

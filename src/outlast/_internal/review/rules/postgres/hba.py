@@ -13,6 +13,8 @@ from outlast._internal.deployment.model.admission import parse_hba, refusal, rem
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.parameters import ServerParameters
+from outlast._internal.deployment.model.patroni import PatroniNode
+from outlast._internal.deployment.settings import dig
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.subjects import each_node
 
@@ -31,6 +33,14 @@ def _lists(deployment: Deployment) -> Iterator[tuple[Sequence[FileSetting], int 
     yield from ((server.hba, server.version) for server in deployment.loose_servers)
 
 
+def _may_be_on_loopback(node: DatabaseNode) -> bool:
+    """Return whether a node's file puts it on a loopback address, even if a variable may override that."""
+    if isinstance(node, PatroniNode) and not node.host:
+        written = dig(node.local.document, "postgresql", "connect_address")
+        return str(written).startswith(("127.", "localhost"))
+    return node.host == "localhost"
+
+
 def _refused_logins(deployment: Deployment, purpose: str) -> Iterator[Problem]:
     """Yield problems where pg_hba on a node that can become the primary refuses another node's login.
 
@@ -40,11 +50,11 @@ def _refused_logins(deployment: Deployment, purpose: str) -> Iterator[Problem]:
     hosts = [node.host for node in nodes if node.host]
     for client in nodes:
         login = client.logins.get(purpose)
-        if login is None or client.host == "localhost":
+        if login is None or _may_be_on_loopback(client):
             continue
         words = {
             "node": client.label,
-            "host": client.host or "or any other host",
+            "host": client.host or "at any address",
             "database": login[0],
             "user": login[1] or "its user",
         }

@@ -7,7 +7,7 @@ from typing import Final
 
 from outlast._internal.deployment.formats.settings import MANIFEST
 from outlast._internal.deployment.formats.standby_names import is_valid_list
-from outlast._internal.deployment.formats.unknown import is_known
+from outlast._internal.deployment.formats.unknown import is_known, skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.parameter_types import is_newer_than_table, parameter_types
@@ -112,15 +112,18 @@ def check_listen_addresses(deployment: Deployment) -> Iterator[Problem]:
     Servers under Patroni are skipped, because Patroni sets ``listen_addresses`` itself.
     """
     for node in deployment.nodes:
-        server = ServerParameters.of(node)
-        at, listening = server["listen_addresses"], server.string("listen_addresses")
-        if not server.has_patroni and deployment.addresses.excludes(listening or "localhost", node.host):
-            # The finding is certain only if the file explicitly sets a loopback address. If the file has no value,
-            # the command line may supply one. If it has some other address, NAT may forward the manager's
-            # connections to it.
-            is_certain = bool(at) and deployment.addresses.machine(listening or "localhost") == "localhost"
-            # The fix is "*". Cloned standbys copy this file, and this host's address would be wrong for them.
-            yield Problem(at, {"host": node.host}, at.set_to("*"), is_certain)
+        with skipping_unknown:
+            server = ServerParameters.of(node)
+            at, listening = server["listen_addresses"], server.string("listen_addresses")
+            if not server.has_patroni and deployment.addresses.excludes(listening or "localhost", node.host):
+                # The finding is certain only if the file explicitly sets a loopback address. If the file has no value,
+                # the command line may supply one. If it has some other address, NAT may forward the manager's
+                # connections to it.
+                is_certain = (
+                    bool(at) and deployment.addresses.machine(listening or "localhost") == "localhost"
+                )
+                # The fix is "*". Cloned standbys copy this file, and this host's address would be wrong for them.
+                yield Problem(at, {"host": node.host}, at.set_to("*"), is_certain)
 
 
 @ReviewRule(

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from itertools import permutations
 from typing import Final
 
+from outlast._internal.deployment.formats.unknown import is_known, skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.parameters import ServerParameters
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
@@ -69,9 +70,10 @@ def check_wal_senders(deployment: Deployment) -> Iterator[Problem]:
     standby.
     """
     for server in deployment.parameter_sets:
-        senders, at = server.number("max_wal_senders"), server["max_wal_senders"]
-        if not server.has_patroni and senders in (0, 1):
-            yield Problem(at, fix=at.set_to(10), is_certain=senders == 0 or deployment.node_count > 2)
+        with skipping_unknown:
+            senders, at = server.number("max_wal_senders"), server["max_wal_senders"]
+            if not server.has_patroni and senders in (0, 1):
+                yield Problem(at, fix=at.set_to(10), is_certain=senders == 0 or deployment.node_count > 2)
 
 
 @ReviewRule(
@@ -235,7 +237,7 @@ def check_standby_limits(deployment: Deployment) -> Iterator[Problem]:
     """Report a limit that is lower on one node than on another. Patroni is skipped, as it keeps the values equal."""
     for name in _STANDBY_LIMITS:
         servers = _compared_servers(deployment, name)
-        limits = {label: server.number(name) for label, server in servers.items()}
+        limits = {label: server.number(name) for label, server in servers.items() if is_known(server[name])}
         known = {label: limit for label, limit in limits.items() if limit is not None}
         for low, high in permutations(known, 2):
             if known[low] < known[high]:
@@ -288,9 +290,10 @@ def check_apply_delay(deployment: Deployment) -> Iterator[Problem]:
     # something other than the manager then chooses the new primary.
     excluded = {node.parameters.host for node in deployment.nodes if candidates and not node.may_lead} - {""}
     for server in deployment.parameter_sets:
-        is_delayed = not server.has_patroni and server.seconds("recovery_min_apply_delay")
-        if is_delayed and server.settings.host not in excluded:
-            yield Problem(server["recovery_min_apply_delay"])
+        with skipping_unknown:
+            is_delayed = not server.has_patroni and server.seconds("recovery_min_apply_delay")
+            if is_delayed and server.settings.host not in excluded:
+                yield Problem(server["recovery_min_apply_delay"])
 
 
 @ReviewRule(

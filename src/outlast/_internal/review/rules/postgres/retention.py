@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.parameters import ServerParameters
 from outlast._internal.deployment.model.patroni import PatroniNode
@@ -59,9 +60,10 @@ def check_logical_slots(deployment: Deployment) -> Iterator[Problem]:
     if any(dynamic.has_logical_slots for dynamic in deployment.patroni.reviewed_dynamics):
         return
     for server in map(ServerParameters.of, deployment.nodes):
-        has_extension = "pg_failover_slots" in server.string("shared_preload_libraries")
-        if server.decodes and not has_extension and not server.boolean("sync_replication_slots"):
-            yield Problem(server["wal_level"], unless_reported=[server["wal_level"]])
+        with skipping_unknown:
+            has_extension = "pg_failover_slots" in server.string("shared_preload_libraries")
+            if server.decodes and not has_extension and not server.boolean("sync_replication_slots"):
+                yield Problem(server["wal_level"], unless_reported=[server["wal_level"]])
 
 
 @ReviewRule(

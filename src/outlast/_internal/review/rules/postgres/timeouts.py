@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
@@ -14,9 +15,10 @@ _LONG_TIMEOUT_S: Final = 100
 def _long_timeouts(deployment: Deployment, name: str) -> Iterator[Problem]:
     """Yield a problem for each server on which the timeout ``name`` is very long, or is disabled with 0."""
     for server in deployment.parameter_sets:
-        timeout_s = server.seconds(name)
-        if timeout_s is not None and (timeout_s == 0 or timeout_s >= _LONG_TIMEOUT_S):
-            yield Problem(server[name])
+        with skipping_unknown:
+            timeout_s = server.seconds(name)
+            if timeout_s is not None and (timeout_s == 0 or timeout_s >= _LONG_TIMEOUT_S):
+                yield Problem(server[name])
 
 
 def _short_timeouts(deployment: Deployment, name: str) -> Iterator[Problem]:
@@ -25,17 +27,19 @@ def _short_timeouts(deployment: Deployment, name: str) -> Iterator[Problem]:
     A value without a unit is in milliseconds, but is often meant as seconds.
     """
     for server in deployment.parameter_sets:
-        timeout_s = server.seconds(name)
-        if timeout_s is not None and 0 < timeout_s < 1:
-            yield Problem(server[name], {"milliseconds": round(timeout_s * 1000)})
+        with skipping_unknown:
+            timeout_s = server.seconds(name)
+            if timeout_s is not None and 0 < timeout_s < 1:
+                yield Problem(server[name], {"milliseconds": round(timeout_s * 1000)})
 
 
 def _long_waits(deployment: Deployment, name: str, limit_s: float) -> Iterator[Problem]:
     """Yield a problem for each server on which ``name`` is at least ``limit_s``, or is -1 (no limit)."""
     for server in deployment.parameter_sets:
-        wait_s = server.seconds(name)
-        if wait_s is not None and not 0 <= wait_s < limit_s:
-            yield Problem(server[name])
+        with skipping_unknown:
+            wait_s = server.seconds(name)
+            if wait_s is not None and not 0 <= wait_s < limit_s:
+                yield Problem(server[name])
 
 
 @ReviewRule(

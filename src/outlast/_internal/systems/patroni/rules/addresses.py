@@ -9,6 +9,7 @@ from ipaddress import ip_address, ip_network
 
 from outlast._internal.deployment.formats.addresses import is_address
 from outlast._internal.deployment.formats.settings import Edit, FileSetting
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.admission import refusal
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni import PatroniNode, user_name
@@ -172,8 +173,9 @@ def _own_rule_example(bad: str, good: str) -> RuleExample:
 def check_own_login(deployment: Deployment) -> Iterator[Problem]:
     """Report pg_hba rules that refuse Patroni's superuser connection to its local server."""
     for node in deployment.patroni.nodes:
-        login = (node.postgresql["database"].text or "postgres", user_name(node.local.login("superuser")))
-        yield from _refused_own_login(deployment, node, login, "use_unix_socket")
+        with skipping_unknown:
+            login = (node.postgresql["database"].text or "postgres", user_name(node.local.login("superuser")))
+            yield from _refused_own_login(deployment, node, login, "use_unix_socket")
 
 
 @ReviewRule(
@@ -192,7 +194,10 @@ def check_own_login(deployment: Deployment) -> Iterator[Problem]:
 def check_own_replication(deployment: Deployment) -> Iterator[Problem]:
     """Report pg_hba rules that refuse Patroni's replication connection to its local server."""
     for node in deployment.patroni.nodes:
-        yield from _refused_own_login(deployment, node, node.logins["replication"], "use_unix_socket_repl")
+        with skipping_unknown:
+            yield from _refused_own_login(
+                deployment, node, node.logins["replication"], "use_unix_socket_repl"
+            )
 
 
 @ReviewRule(

@@ -9,6 +9,7 @@ from typing import Final
 
 from outlast._internal.base.wording import plural
 from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.formats.unknown import is_known
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni import PatroniNode
 from outlast._internal.deployment.model.patroni_local import DcsEndpoint
@@ -180,7 +181,7 @@ def check_several_endpoints(deployment: Deployment) -> Iterator[Problem]:
         [len(_remote_hosts(deployment)), *(len(voters.hosts) for voters in _voter_lists(deployment))]
     )
     for node, at in _with_remote_endpoints(deployment):
-        if len(stated_endpoints(node)) == 1 < members:
+        if len(stated_endpoints(node)) == 1 < members and is_known(node.local.settings[at.key]):
             yield Problem(at)
 
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from outlast._internal.deployment.formats.patroni import parse_bool
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni import PatroniNode
 from outlast._internal.deployment.model.patroni_dynamic import (
@@ -18,7 +19,7 @@ from outlast._internal.review.rules.deployment.shared import (
     NO_SPARE_SYNC_STANDBY,
     SPARE_STANDBY_FIRST,
 )
-from outlast._internal.review.subjects import each_dynamic, each_patroni
+from outlast._internal.review.subjects import each_dynamic, each_patroni, known_to
 from outlast._internal.systems.patroni.rules.examples import (
     ASYNCHRONOUS,
     dynamic_example,
@@ -49,8 +50,9 @@ def _is_meant_to_be_asynchronous(dynamic: PatroniDynamicConfig) -> bool:
 
 def _has_spare_standby(deployment: Deployment) -> bool:
     """Return whether writes certainly continue under ``synchronous_mode_strict`` after one node is lost."""
-    barred = sum(bool(node.local.barring_tag("sync")) for node in deployment.patroni.nodes)
-    return max(deployment.node_count, len(deployment.patroni.nodes)) - barred > 2
+    nodes = deployment.patroni.nodes
+    barred = len(nodes) - len(known_to(lambda node: not node.local.barring_tag("sync"), nodes))
+    return max(deployment.node_count, len(nodes)) - barred > 2
 
 
 @ReviewRule(
@@ -74,8 +76,9 @@ def check_asynchronous(deployment: Deployment) -> Iterator[Problem]:
     """Report asynchronous replication, which is Patroni's default."""
     words = {"strict": ", and synchronous_mode_strict to true"} if _has_spare_standby(deployment) else {}
     for dynamic in deployment.patroni.reviewed_dynamics:
-        if _is_meant_to_be_asynchronous(dynamic):
-            yield Problem(dynamic.settings["synchronous_mode"], words)
+        with skipping_unknown:
+            if _is_meant_to_be_asynchronous(dynamic):
+                yield Problem(dynamic.settings["synchronous_mode"], words)
 
 
 @ReviewRule(
@@ -122,8 +125,9 @@ def check_strict_alone(deployment: Deployment) -> Iterator[Problem]:
     """Report ``synchronous_mode_strict`` without ``synchronous_mode``, where it has no effect."""
     words = {"strict": ""} if _has_spare_standby(deployment) else {}
     for dynamic in deployment.patroni.reviewed_dynamics:
-        if dynamic.is_strict and _is_meant_to_be_asynchronous(dynamic):
-            yield Problem(dynamic.settings["synchronous_mode_strict"], words)
+        with skipping_unknown:
+            if dynamic.is_strict and _is_meant_to_be_asynchronous(dynamic):
+                yield Problem(dynamic.settings["synchronous_mode_strict"], words)
 
 
 @ReviewRule(
@@ -148,8 +152,9 @@ def check_strict(deployment: Deployment) -> Iterator[Problem]:
     """
     words = {"first": ""} if _has_spare_standby(deployment) else {}
     for dynamic in deployment.patroni.reviewed_dynamics:
-        if dynamic.is_synchronous and not dynamic.is_strict:
-            yield Problem(dynamic.settings["synchronous_mode_strict"], words)
+        with skipping_unknown:
+            if dynamic.is_synchronous and not dynamic.is_strict:
+                yield Problem(dynamic.settings["synchronous_mode_strict"], words)
 
 
 @ReviewRule(

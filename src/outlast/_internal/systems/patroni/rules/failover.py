@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from outlast._internal.deployment.formats.patroni import parse_bool
 from outlast._internal.deployment.formats.settings import Edit, FileSetting
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.formats.yaml_editing import with_switch
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni import PatroniNode
@@ -17,7 +18,7 @@ from outlast._internal.review.rules.deployment.shared import (
     NEVER_PROMOTED,
     NO_CANDIDATE,
 )
-from outlast._internal.review.subjects import each_dynamic, each_patroni
+from outlast._internal.review.subjects import each_dynamic, each_patroni, known_to
 from outlast._internal.systems.patroni.rules.examples import (
     dynamic_example,
     node_example,
@@ -78,8 +79,9 @@ def check_failsafe(deployment: Deployment) -> Iterator[Problem]:
     """Report that ``failsafe_mode`` is off, unless the Patroni release is too old to support it."""
     mode = next(setting for setting in DYNAMIC_SETTINGS if setting.key == "failsafe_mode")
     for dynamic in deployment.patroni.reviewed_dynamics:
-        if not dynamic.has_failsafe and (not dynamic.version or mode.is_known_to(dynamic.version)):
-            yield Problem(dynamic.settings["failsafe_mode"])
+        with skipping_unknown:
+            if not dynamic.has_failsafe and (not dynamic.version or mode.is_known_to(dynamic.version)):
+                yield Problem(dynamic.settings["failsafe_mode"])
 
 
 def _barring_tags(node: PatroniNode) -> list[FileSetting]:
@@ -88,13 +90,14 @@ def _barring_tags(node: PatroniNode) -> list[FileSetting]:
     In synchronous mode only a synchronous standby is promoted automatically, so a tag such as ``nosync`` counts too.
     """
     tags = [node.local.barring_tag("failover")]
-    if node.dynamic.is_synchronous:
+    if node.manager_sets_sync:
         tags.append(node.local.barring_tag("sync"))
     return [tag for tag in tags if tag]
 
 
 def _has_candidates(deployment: Deployment) -> bool:
-    return sum(not _barring_tags(node) for node in deployment.patroni.nodes) > 1
+    nodes = deployment.patroni.nodes
+    return len(nodes) - len(known_to(_barring_tags, nodes)) > 1
 
 
 def _cleared(tag: FileSetting) -> Edit:
@@ -112,7 +115,7 @@ def check_candidates(deployment: Deployment) -> Iterator[Problem]:
     nodes = deployment.patroni.nodes
     if _has_candidates(deployment):
         return
-    for node in nodes:
+    for node in known_to(_barring_tags, nodes):
         is_delayed = node.postgresql["recovery_conf.recovery_min_apply_delay"]
         for tag in _barring_tags(node):
             fix = None if is_delayed else _cleared(tag)
@@ -123,7 +126,7 @@ def check_candidates(deployment: Deployment) -> Iterator[Problem]:
 def check_barred_nodes(deployment: Deployment) -> Iterator[Problem]:
     """Report the tags that prevent a node's promotion, if at least two other nodes can be the primary."""
     if _has_candidates(deployment):
-        for node in deployment.patroni.nodes:
+        for node in known_to(_barring_tags, deployment.patroni.nodes):
             yield from map(Problem, _barring_tags(node))
 
 

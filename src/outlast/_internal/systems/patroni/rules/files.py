@@ -10,6 +10,7 @@ from typing import Final
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.formats.settings import Edit, FileSetting
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.formats.yaml import YamlLimitError, read_yaml
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.patroni_releases import IgnoredSetting
@@ -118,11 +119,12 @@ def check_bin_dir(deployment: Deployment) -> Iterator[Problem]:
     The name ``postgres`` counts only inside a ``bin`` directory, because /opt/postgres may be a directory.
     """
     for local in deployment.patroni.configs:
-        at = local.settings["postgresql.bin_dir"]
-        directory, program = posixpath.split(at.text.rstrip("/"))
-        is_below_bin = posixpath.basename(directory) == "bin"
-        if directory and (program in _PROGRAMS or (program == "postgres" and is_below_bin)):
-            yield Problem(at, {"program": program, "directory": directory})
+        with skipping_unknown:
+            at = local.settings["postgresql.bin_dir"]
+            directory, program = posixpath.split(at.text.rstrip("/"))
+            is_below_bin = posixpath.basename(directory) == "bin"
+            if directory and (program in _PROGRAMS or (program == "postgres" and is_below_bin)):
+                yield Problem(at, {"program": program, "directory": directory})
 
 
 @ReviewRule(

@@ -63,7 +63,7 @@ def check_names(deployment: Deployment) -> Iterator[Problem]:
     """Report nodes with the same name in one scope. The name is the member's key in the DCS."""
     by_scope: dict[str, list[FileSetting]] = {}
     for node in deployment.patroni.nodes:
-        by_scope.setdefault(node.local.leader_key, []).append(node.local.name)
+        by_scope.setdefault(node.local.stated["scope"].text, []).append(node.local.name)
     for names in by_scope.values():
         yield from repeated(names)
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from outlast._internal.deployment.formats.patroni import parse_int
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni_dynamic import (
     PatroniDynamicConfig,
@@ -96,9 +97,10 @@ def _start_timeout_rule(name: str, key: str) -> ReviewRule:
 
 def _long_start_timeouts(deployment: Deployment, key: str) -> Iterator[Problem]:
     for dynamic in deployment.patroni.reviewed_dynamics:
-        timeout_s, setting = dynamic.primary_start_timeout_s, dynamic.settings[key]
-        if timeout_s > _USUAL_START_TIMEOUT_S and parse_int(setting.value) == timeout_s:
-            yield Problem(setting)
+        with skipping_unknown:
+            timeout_s, setting = dynamic.primary_start_timeout_s, dynamic.settings[key]
+            if timeout_s > _USUAL_START_TIMEOUT_S and parse_int(setting.value) == timeout_s:
+                yield Problem(setting)
 
 
 @_start_timeout_rule("patroni-start-timeout", "primary_start_timeout")

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.formats.yaml import YamlLimitError
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni_local import PatroniLocalConfig
@@ -74,17 +75,18 @@ def check_key(deployment: Deployment) -> Iterator[Problem]:
     """
     configs = deployment.patroni.configs
     for settings in _watchers(deployment):
-        at = settings["trigger-key"]
-        named = [local for local in configs if local.name.text == settings["trigger-value"].text]
-        keys = sorted({local.leader_key for local in named or configs})
-        if not at or not keys or "" in keys:
-            continue
-        if not any(_is_leader_key(at.text, local) for local in named or configs):
-            # The watched node may belong to a Citus group whose files were not given.
-            is_known = bool(named) or all(local.citus_group is None for local in configs)
-            is_editable = is_known and len(keys) == 1 and at.key == "trigger-key"
-            fix = at.set_to(keys[0]) if is_editable else None
-            yield Problem(at, {"right": " or ".join(keys)}, fix, is_known)
+        with skipping_unknown:
+            at = settings["trigger-key"]
+            named = [local for local in configs if local.name.text == settings["trigger-value"].text]
+            keys = sorted({local.leader_key for local in named or configs})
+            if not at or not keys or "" in keys:
+                continue
+            if not any(_is_leader_key(at.text, local) for local in named or configs):
+                # The watched node may belong to a Citus group whose files were not given.
+                is_known = bool(named) or all(local.citus_group is None for local in configs)
+                is_editable = is_known and len(keys) == 1 and at.key == "trigger-key"
+                fix = at.set_to(keys[0]) if is_editable else None
+                yield Problem(at, {"right": " or ".join(keys)}, fix, is_known)
 
 
 @ReviewRule(
@@ -111,6 +113,7 @@ def check_value(deployment: Deployment) -> Iterator[Problem]:
     if not names or "" in names:
         return
     for settings in _watchers(deployment):
-        at = settings["trigger-value"]
-        if at.text and at.text not in names:
-            yield Problem(at, is_certain=deployment.node_count == len(configs))
+        with skipping_unknown:
+            at = settings["trigger-value"]
+            if at.text and at.text not in names:
+                yield Problem(at, is_certain=deployment.node_count == len(configs))

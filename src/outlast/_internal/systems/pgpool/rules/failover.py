@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pgpool import PgpoolBackend, PgpoolInstance
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
@@ -165,8 +166,9 @@ def check_failover_command(deployment: Deployment) -> Iterator[Problem]:
     if _has_other_manager(deployment):
         return
     for pgpool in deployment.pgpools:
-        if pgpool.uses_streaming and not pgpool.has_failover_command and not pgpool.follows_endpoint:
-            yield Problem(pgpool["failover_command"])
+        with skipping_unknown:
+            if pgpool.uses_streaming and not pgpool.has_failover_command and not pgpool.follows_endpoint:
+                yield Problem(pgpool["failover_command"])
 
 
 @ReviewRule(

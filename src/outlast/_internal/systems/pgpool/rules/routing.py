@@ -8,13 +8,14 @@ from typing import Final
 
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.formats.standby_names import StandbyNames, standby_names
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.conf_files import assignments
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pgpool import PgpoolBackend, PgpoolInstance
 from outlast._internal.review.comparing import misspelt, repeated
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import MISSPELT_KEY
-from outlast._internal.review.subjects import each_pgpool
+from outlast._internal.review.subjects import each_pgpool, known_to
 
 _VITAL_KEYS: Final = (
     "failover_command",
@@ -62,8 +63,8 @@ def check_backends_differ(deployment: Deployment) -> Iterator[Problem]:
     for pgpool in deployment.pgpools:
         yield from repeated(
             replace(backend["backend_hostname"], value=f"{host}:{backend.port}")
-            for backend in pgpool.backends
-            if backend.has_known_port and (host := deployment.addresses.machine(backend.host))
+            for backend in known_to(lambda backend: backend.host and backend.has_known_port, pgpool.backends)
+            if (host := deployment.addresses.machine(backend.host))
         )
 
 
@@ -163,9 +164,10 @@ def check_all_backends(deployment: Deployment) -> Iterator[Problem]:
 def check_listener(deployment: Deployment) -> Iterator[Problem]:
     """Report a ``listen_addresses`` that is only localhost, or empty, which leaves only the Unix socket."""
     for pgpool in deployment.pgpools:
-        addresses = pgpool.value("listen_addresses").replace(",", " ").split()
-        if all(deployment.addresses.machine(address) == "localhost" for address in addresses):
-            yield Problem(pgpool["listen_addresses"])
+        with skipping_unknown:
+            addresses = pgpool.value("listen_addresses").replace(",", " ").split()
+            if all(deployment.addresses.machine(address) == "localhost" for address in addresses):
+                yield Problem(pgpool["listen_addresses"])
 
 
 @ReviewRule(

@@ -72,7 +72,7 @@ def check_promote_is_set(node: RepmgrNode) -> Iterator[Problem]:
 @each_repmgr
 def check_follow_is_set(node: RepmgrNode) -> Iterator[Problem]:
     """Report a node with automatic failover and no ``follow_command``. repmgrd requires it even on a witness."""
-    if node.is_automatic and not node["follow_command"].text:
+    if node.is_automatic and not node["follow_command"].text and not node.is_before_4:
         yield Problem(node["follow_command"])
 
 
@@ -183,8 +183,11 @@ def check_promote_uses_repmgr(deployment: Deployment) -> Iterator[Problem]:
 def check_follow_target(deployment: Deployment) -> Iterator[Problem]:
     """Report a ``standby follow`` command that lacks ``%n``, repmgrd's placeholder for the new primary's id.
 
-    Without ``--upstream-node-id``, repmgr searches for a primary itself and may find the old one.
+    Without ``--upstream-node-id``, repmgr searches for a primary itself and may find the old one. In a pair, no
+    standby is left to run the command, and repmgr 3 has no such placeholder.
     """
+    if deployment.is_repmgr_pair or any(node.is_before_4 for node in deployment.repmgr_nodes):
+        return
     for command in _automatic(deployment, "follow_command"):
         if _runs(command.text, "follow") and "%n" not in command.text:
             yield Problem(command)

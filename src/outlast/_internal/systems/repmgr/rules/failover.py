@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.program_files import ScriptCall
 from outlast._internal.deployment.model.repmgr import RepmgrNode
-from outlast._internal.deployment.releases import is_older
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import NEVER_PROMOTED, NO_CANDIDATE
 from outlast._internal.review.subjects import each_repmgr, for_each, known_to
@@ -30,11 +30,6 @@ def _has_all_nodes(deployment: Deployment) -> bool:
     return deployment.node_count == len(deployment.repmgr_nodes) > 1
 
 
-def _has_two_nodes(deployment: Deployment) -> bool:
-    """Return whether the cluster certainly has a primary, one standby and no witness."""
-    return _has_all_nodes(deployment) and deployment.node_count == len(_data_nodes(deployment)) == 2
-
-
 def _data_nodes(deployment: Deployment) -> list[RepmgrNode]:
     return [node for node in deployment.repmgr_nodes if not node.is_witness]
 
@@ -46,7 +41,7 @@ def _automatic_nodes(deployment: Deployment) -> list[RepmgrNode]:
 def _nodes_with_safeguards(deployment: Deployment) -> list[RepmgrNode]:
     """Return the nodes with automatic failover, except those whose repmgr is known to predate ``_SAFEGUARDS_SINCE``."""
     nodes = _automatic_nodes(deployment)
-    return [node for node in nodes if not (node.version and is_older(node.version, _SAFEGUARDS_SINCE))]
+    return [node for node in nodes if not node.is_older_than(_SAFEGUARDS_SINCE)]
 
 
 def _member_count(deployment: Deployment) -> int:
@@ -80,7 +75,8 @@ def _spare_child(deployment: Deployment, node: RepmgrNode) -> str:
 
 
 def _candidate_count(deployment: Deployment) -> int:
-    return sum(node.may_lead for node in deployment.repmgr_nodes)
+    nodes = deployment.repmgr_nodes
+    return len(nodes) - len(known_to(lambda node: not node.may_lead, nodes))
 
 
 def _notify_scripts(deployment: Deployment) -> list[ScriptCall]:
@@ -112,8 +108,8 @@ def _barred(deployment: Deployment) -> Iterator[Problem]:
     if _another_promotes(deployment):
         return
     is_only_manager = not _another_may_promote(deployment)
-    for node in _data_nodes(deployment):
-        if not node.may_lead and node.value("failover") in _MODES:
+    for node in known_to(lambda node: not node.may_lead, _data_nodes(deployment)):
+        if node.value("failover") in _MODES:
             at, value = (node["priority"], 100) if node.is_automatic else (node["failover"], "automatic")
             # A node without promote_command and follow_command is meant for manual failover. Offer no fix for
             # it, because its repmgrd would not start with failover=automatic.
@@ -226,25 +222,24 @@ def check_consensus(deployment: Deployment) -> Iterator[Problem]:
 
     A two-node cluster is exempt, because its standby has no other node to ask.
     """
-    if _has_two_nodes(deployment):
+    if deployment.is_repmgr_pair:
         return
     for node in _nodes_with_safeguards(deployment):
-        if not node["primary_visibility_consensus"].is_on:
-            needed = attempts_for_consensus(
-                node.number("monitor_interval_secs"), node.number("reconnect_interval")
-            )
-            also = (
-                f", and reconnect_attempts to {needed}: with fewer, a crashed primary may never be replaced"
-            )
-            words = {"also": also} if node.number("reconnect_attempts") < needed else {}
-            yield Problem(node["primary_visibility_consensus"], words)
+        with skipping_unknown:
+            if not node["primary_visibility_consensus"].is_on:
+                needed = attempts_for_consensus(
+                    node.number("monitor_interval_secs"), node.number("reconnect_interval")
+                )
+                also = f", and reconnect_attempts to {needed}: with fewer, a crashed primary may never be replaced"
+                words = {"also": also} if node.number("reconnect_attempts") < needed else {}
+                yield Problem(node["primary_visibility_consensus"], words)
 
 
 @ReviewRule(
     name="repmgr-two-nodes",
     title="Two nodes fail over without a witness",
     severity="warning",
-    summary="failover is automatic with two nodes and no witness",
+    summary="failover is automatic, and the files show two nodes and no witness",
     consequence="An isolated standby promotes itself, and the primary keeps running beside it.",
     correction="Add a third node or a witness, with primary_visibility_consensus on for all of them.",
     cost="That takes a third host, and no failover happens while it is down.",
@@ -260,7 +255,7 @@ def check_consensus(deployment: Deployment) -> Iterator[Problem]:
 )
 def check_two_nodes(deployment: Deployment) -> Iterator[Problem]:
     """Report automatic failover with only two nodes. The standby cannot tell a dead primary from a network failure."""
-    if _has_two_nodes(deployment):
+    if deployment.is_repmgr_pair:
         yield from (Problem(node["failover"]) for node in deployment.repmgr_nodes if node.may_lead)
 
 
@@ -321,16 +316,17 @@ def check_fencing(deployment: Deployment) -> Iterator[Problem]:
         return
     nodes = _nodes_with_safeguards(deployment)
     for node in nodes:
-        if node["child_nodes_disconnect_command"].text:
-            continue
-        # An isolated primary must be stopped before the first standby gives up reconnecting and starts a failover.
-        # Stopping it takes three delays in a row: wal_sender_timeout, the check interval and the disconnect timeout.
-        # Give each delay about a quarter of the shortest reconnection time, so that the three fit with a margin.
-        wait_s = max(1, min(map(_reconnection_s, nodes)) // 4)
-        times = {"wait_s": wait_s, "check_s": min(5, wait_s), "sender_s": max(3, wait_s)}
-        yield Problem(
-            node["child_nodes_disconnect_command"], {"also": _spare_child(deployment, node), **times}
-        )
+        with skipping_unknown:
+            if node["child_nodes_disconnect_command"].text:
+                continue
+            # An isolated primary must be stopped before the first standby gives up reconnecting and starts a failover.
+            # That takes three delays in a row: wal_sender_timeout, the check interval and the disconnect timeout.
+            # Give each delay about a quarter of the shortest reconnection time, so that the three fit with a margin.
+            wait_s = max(1, min(map(_reconnection_s, nodes)) // 4)
+            times = {"wait_s": wait_s, "check_s": min(5, wait_s), "sender_s": max(3, wait_s)}
+            yield Problem(
+                node["child_nodes_disconnect_command"], {"also": _spare_child(deployment, node), **times}
+            )
 
 
 @ReviewRule(
@@ -359,18 +355,19 @@ def check_fencing_threshold(deployment: Deployment) -> Iterator[Problem]:
         return
     standbys, others = len(_data_nodes(deployment)) - 1, deployment.node_count - 1
     for node in _data_nodes(deployment):
-        children = others if node[_COUNT_WITNESS].is_on else standbys
-        command = node["child_nodes_disconnect_command"]
-        if not command.text or node.required_children(children) < children:
-            continue
-        if children > 1:
-            yield Problem(command)
-        elif others > 1:
-            yield Problem(command, {"remedy": f"Set {_COUNT_WITNESS} to true."})
-        else:
-            remedy = f"Add a third node or a witness with {_COUNT_WITNESS}, or remove the command."
-            cost = "That takes a third host. Without the command, nothing stops an isolated primary."
-            yield Problem(command, {"remedy": remedy, "cost": cost})
+        with skipping_unknown:
+            children = others if node[_COUNT_WITNESS].is_on else standbys
+            command = node["child_nodes_disconnect_command"]
+            if not command.text or node.required_children(children) < children:
+                continue
+            if children > 1:
+                yield Problem(command)
+            elif others > 1:
+                yield Problem(command, {"remedy": f"Set {_COUNT_WITNESS} to true."})
+            else:
+                remedy = f"Add a third node or a witness with {_COUNT_WITNESS}, or remove the command."
+                cost = "That takes a third host. Without the command, nothing stops an isolated primary."
+                yield Problem(command, {"remedy": remedy, "cost": cost})
 
 
 @ReviewRule(
@@ -398,7 +395,8 @@ def check_keepalives(deployment: Deployment) -> Iterator[Problem]:
     With its default settings, the kernel takes two hours to notice a dead peer.
     """
     for service, node in zip(deployment.configured("repmgrd"), deployment.repmgr_nodes, strict=True):
-        kernel = service.host.kernel_settings()
-        is_tuned = "keepalives_idle" in node.connection or "net.ipv4.tcp_keepalive_time" in kernel
-        if node.is_automatic and not node.is_witness and node["conninfo"].text and not is_tuned:
-            yield Problem(node["conninfo"])
+        with skipping_unknown:
+            kernel = service.host.kernel_settings()
+            is_tuned = "keepalives_idle" in node.connection or "net.ipv4.tcp_keepalive_time" in kernel
+            if node.is_automatic and not node.is_witness and node["conninfo"].text and not is_tuned:
+                yield Problem(node["conninfo"])

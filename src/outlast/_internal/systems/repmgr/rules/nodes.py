@@ -10,10 +10,10 @@ from typing import Final
 
 from outlast._internal.deployment.formats.conf_units import as_number
 from outlast._internal.deployment.formats.settings import FileSettings
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.conf_files import syntax_errors
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.repmgr import RepmgrNode
-from outlast._internal.deployment.releases import is_older
 from outlast._internal.review.comparing import misspelt, repeated
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import DUPLICATE_IDENTITY, MISSPELT_KEY, SYNTAX
@@ -54,7 +54,7 @@ def check_syntax(deployment: Deployment) -> Iterator[Problem]:
     still certain on PostgreSQL 12 and later, because those versions require repmgr 5.
     """
     for service, node in zip(deployment.configured("repmgrd"), deployment.repmgr_nodes, strict=True):
-        if node.version and is_older(node.version, "5"):
+        if node.is_older_than("5"):
             continue
         for at, reason in syntax_errors(service.host, "repmgr", service.config):
             if at:
@@ -176,9 +176,10 @@ def check_connect_timeout(node: RepmgrNode) -> Iterator[Problem]:
 def check_data_directory(deployment: Deployment) -> Iterator[Problem]:
     """Report a ``data_directory`` that differs between repmgr.conf and the PostgreSQL configuration."""
     for node, parameters in _with_parameters(deployment):
-        own, servers = node["data_directory"], parameters["data_directory"]
-        if own and servers and posixpath.normpath(own.text) != posixpath.normpath(servers.text):
-            yield Problem(own, {"other": servers.file})
+        with skipping_unknown:
+            own, servers = node["data_directory"], parameters["data_directory"]
+            if own and servers and posixpath.normpath(own.text) != posixpath.normpath(servers.text):
+                yield Problem(own, {"other": servers.file})
 
 
 @ReviewRule(
@@ -206,10 +207,11 @@ def check_library(deployment: Deployment) -> Iterator[Problem]:
     repmgrd.
     """
     for node, parameters in _with_parameters(deployment):
-        libraries = parameters["shared_preload_libraries"]
-        if not re.search(r"\brepmgr(_funcs)?\b", libraries.text):
-            fix = libraries.set_to(f"{libraries.text},repmgr".lstrip(","))
-            yield Problem(libraries, fix=fix, is_certain=bool(libraries) and node.may_lead)
+        with skipping_unknown:
+            libraries = parameters["shared_preload_libraries"]
+            if not re.search(r"\brepmgr(_funcs)?\b", libraries.text):
+                fix = libraries.set_to(f"{libraries.text},repmgr".lstrip(","))
+                yield Problem(libraries, fix=fix, is_certain=bool(libraries) and node.may_lead)
 
 
 @ReviewRule(
@@ -233,9 +235,12 @@ def check_library(deployment: Deployment) -> Iterator[Problem]:
 def check_slots_exist(deployment: Deployment) -> Iterator[Problem]:
     """Report ``max_replication_slots = 0`` with ``use_replication_slots`` on. repmgr needs a slot for each standby."""
     for node, parameters in _with_parameters(deployment):
-        slots = parameters["max_replication_slots"]
-        if node.is_on("use_replication_slots") and slots.text == "0":
-            yield Problem(slots, fix=slots.set_to(10), is_certain=node["use_replication_slots"].is_certain)
+        with skipping_unknown:
+            slots = parameters["max_replication_slots"]
+            if node.is_on("use_replication_slots") and slots.text == "0":
+                yield Problem(
+                    slots, fix=slots.set_to(10), is_certain=node["use_replication_slots"].is_certain
+                )
 
 
 @ReviewRule(
@@ -258,9 +263,10 @@ def check_wal_is_kept(deployment: Deployment) -> Iterator[Problem]:
     up.
     """
     for node, parameters in _with_parameters(deployment):
-        has_archive = node["restore_command"].text or parameters["restore_command"].text
-        has_slot = node["use_replication_slots"].is_on or parameters["primary_slot_name"].text
-        kept_mb = as_number(parameters["wal_keep_size"].text or 0, "MB")
-        keeps_little = kept_mb is not None and kept_mb < _LITTLE_WAL_MB
-        if keeps_little and not (has_archive or has_slot or parameters["wal_keep_segments"].number(0)):
-            yield Problem(parameters["wal_keep_size"])
+        with skipping_unknown:
+            has_archive = node["restore_command"].text or parameters["restore_command"].text
+            has_slot = node["use_replication_slots"].is_on or parameters["primary_slot_name"].text
+            kept_mb = as_number(parameters["wal_keep_size"].text or 0, "MB")
+            keeps_little = kept_mb is not None and kept_mb < _LITTLE_WAL_MB
+            if keeps_little and not (has_archive or has_slot or parameters["wal_keep_segments"].number(0)):
+                yield Problem(parameters["wal_keep_size"])

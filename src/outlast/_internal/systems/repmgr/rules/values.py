@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast._internal.deployment.formats.unknown import is_known
+from outlast._internal.deployment.formats.unknown import is_known, skipping_unknown
 from outlast._internal.deployment.model.conf_files import is_whole, literal_assignments
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.repmgr import RepmgrNode
@@ -121,14 +121,15 @@ def check_limits(deployment: Deployment) -> Iterator[Problem]:
         ("replication_lag_warning", "replication_lag_critical", 1),
     )
     for service, node in _since_release_4(deployment):
-        for lower, upper, distance in pairs:
-            low, high = node.number(lower), node.number(upper)
-            if high - low >= distance or any(objection(key, node.value(key)) for key in (lower, upper)):
-                continue
-            relation = "more than" if distance else "at least"
-            words = {"lower": lower, "low": low, "upper": upper, "high": high, "relation": relation}
-            is_certain = is_whole(service.host, "repmgr", service.config)
-            yield Problem(node[upper] or node[lower], words, is_certain=is_certain)
+        with skipping_unknown:
+            for lower, upper, distance in pairs:
+                low, high = node.number(lower), node.number(upper)
+                if high - low >= distance or any(objection(key, node.value(key)) for key in (lower, upper)):
+                    continue
+                relation = "more than" if distance else "at least"
+                words = {"lower": lower, "low": low, "upper": upper, "high": high, "relation": relation}
+                is_certain = is_whole(service.host, "repmgr", service.config)
+                yield Problem(node[upper] or node[lower], words, is_certain=is_certain)
 
 
 @ReviewRule(
