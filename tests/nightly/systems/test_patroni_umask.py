@@ -11,12 +11,13 @@ from checkout import CHECKOUT
 PATRONI_YML = CHECKOUT / "examples/imports/compose/patroni.yml"
 SCRIPT = """
 import asyncio, os, sys
-from outlast._internal.assess.assessor import AssessmentRequest, Assessor
+from outlast._internal.assess.plan import plan_of
+from outlast._internal.assess.request import AssessmentRequest
 from outlast._internal.assess.sources.subject import read_subject
 
 os.umask(0o022)
 subject = asyncio.run(read_subject([sys.argv[1]], settings=["patroni.failsafe_mode=true"]))
-Assessor(AssessmentRequest(spec=subject.spec, seed=1, replay=""), print)
+plan_of(AssessmentRequest(spec=subject.spec, seed=1, replay=""))
 print("patroni.file_perm" in sys.modules, oct(os.umask(0)))
 """
 

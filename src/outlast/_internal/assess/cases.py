@@ -350,7 +350,7 @@ class Confirmed:
             causes=outcome.found[self.kind].rules,
             rto_s=self.case.objectives.rto_s,
             outlasted_failover=outcome.found[self.kind].step == "routing" and not outcome.outage_ended,
-            is_untestable=place is not None and not place.tries_fixes,
+            is_untestable=not place.tries_fixes,
         )
 
     def candidates(self) -> Sequence[Remedy]:

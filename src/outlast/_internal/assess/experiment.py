@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Final
 
+from outlast._internal.assess.lab_place import LabPlace
 from outlast._internal.assess.place import AssessedPlace
-from outlast._internal.assess.selection import failures_of
 from outlast._internal.base.config import ClusterSpec, DrillSpec, TimelineEntry
 from outlast._internal.drill.faults.losses import BRIEF, LOSSES
 from outlast._internal.drill.faults.registry import CPU_BOUND
@@ -47,7 +47,7 @@ class Experiment:
             depends on when in the cluster manager's polling loop a fault happens, and a run may miss the worst moment.
             The margin is the extra downtime of the worst moment, capped in ``_with_limits``.
         after_healing_s: The limit on the recovery time after healing, for a standard failure healed at fixed times.
-        place: The environment in which the experiment runs, or None for a lab.
+        place: The environment in which the experiment runs.
         program: The scenario's program-specific details if it tests the user's own program, or else None.
     """
 
@@ -58,7 +58,7 @@ class Experiment:
     outage_limit_s: float
     allowance_s: float = 0.0
     after_healing_s: float | None = None
-    place: AssessedPlace | None = None
+    place: AssessedPlace = field(default_factory=LabPlace, compare=False)
     program: ProgramFailure | None = None
 
     @property
@@ -112,10 +112,11 @@ def experiment_of(
 ) -> Experiment:
     """Prepare a failure scenario as an experiment for one cluster.
 
-    If ``place`` is None, it will run in a lab. ConfigError or UnavailableError is raised if a lab cannot run it.
+    By default, it will run in a lab. ConfigError or UnavailableError is raised if a lab cannot run it.
     """
     experiment = _with_limits(failure, spec, rto_s)
-    if place is None:
+    place = place or experiment.place
+    if place.has_labs:
         routed = with_route(spec, experiment.drill.route)
         preflight(plan_drill(experiment.drill, routed), routed)
     return replace(experiment, place=place)
@@ -145,7 +146,7 @@ def under_remedy(first: Experiment, spec: ClusterSpec, rto_s: float | None) -> E
 def _same_failure(first: Experiment, spec: ClusterSpec) -> FailureMode | None:
     """Return the scenario that tests the failure of ``first`` on ``spec``, under the name of ``first``."""
     name = first.drill.name
-    for failure in failures_of(spec, first.place):
+    for failure in first.place.runnable_failures(spec):
         if failure.drill.name == name:
             return failure
         if failure.replaces == name:

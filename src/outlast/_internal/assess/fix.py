@@ -19,7 +19,6 @@ from outlast._internal.assess.cases import (
     setting_texts,
 )
 from outlast._internal.assess.experiment import Experiment, experiment_of
-from outlast._internal.assess.selection import failures_of
 from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.lab.interfaces.assessment import Remedy
 from outlast._internal.results.history.assessment import FindingKind
@@ -56,7 +55,7 @@ class FixRound:
         specs = [trial.experiment.spec for trial in trials.values() if isinstance(trial, Trial)]
         if specs:
             spec = specs[0]
-            for failure in failures_of(spec, place):
+            for failure in place.runnable_failures(spec):
                 if failure.drill.name in trials or failure.replaces in trials:
                     continue
                 if not selection.selects(failure.drill.name) or failure.drill.name in selection.skipped:
@@ -98,12 +97,12 @@ def failing(cases: Sequence[FailureCase]) -> list[Confirmed]:
 def cannot_start(cases: Sequence[FailureCase]) -> bool:
     """Return whether to give up because the cluster or the user's program does not start.
 
-    This requires at least ``FAILED_STARTS_MAX`` runs, each of which ended with an error of the cluster or the program.
+    Every run must have ended with an error of the cluster or the program. That must have happened
+    ``FAILED_STARTS_MAX`` times, unless it is sure to happen again.
     """
     runs = [run for case in cases for run in case.first.outcomes]
-    return len(runs) >= FAILED_STARTS_MAX and all(
-        run.is_cluster_error or run.is_program_error for run in runs
-    )
+    is_sure = len(runs) >= FAILED_STARTS_MAX or any(run.is_refused for run in runs)
+    return is_sure and all(run.is_cluster_error or run.is_program_error for run in runs)
 
 
 def rounds_of(cases: Sequence[FailureCase]) -> list[FixRound]:

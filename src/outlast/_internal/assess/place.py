@@ -1,17 +1,19 @@
-"""The interface for running an assessment outside Outlast's own labs, for example on an attached cluster."""
+"""The interface of the places in which an assessment can run: labs, an attached cluster or a scratch copy."""
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Protocol
 
 from outlast._internal.base.config import ClusterSpec, DrillSpec
 from outlast._internal.base.errors import OutlastError
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.history.assessment import Assessment, UntestedItem
+from outlast._internal.results.history.assessment_plan import AssessmentPlan
 from outlast._internal.results.history.review import ReviewItem
 
 
@@ -34,7 +36,7 @@ class ExcludedFailure:
 
 @dataclass(frozen=True, slots=True)
 class PlacedRun:
-    """A request to run one drill of an assessment in an environment other than a lab (an ``AssessedPlace``).
+    """A request to run one drill of an assessment.
 
     Attributes:
         failure: The failure, as ``AssessedPlace.failures`` returned it.
@@ -43,6 +45,9 @@ class PlacedRun:
         settings: The changed settings to try as a fix, or {} for the user's own configuration.
         model_s: The longest outage that the cluster's settings allow for one failover.
         folder: The directory below which the run is stored. It does not exist yet.
+        file: The file that holds the drill.
+        may_reuse_lab: Whether the run may take over the lab of an earlier drill.
+        is_cpu_bound: Whether the downtime is spent computing, so that a busy machine prolongs it.
     """
 
     failure: FailureMode
@@ -52,6 +57,9 @@ class PlacedRun:
     model_s: float
     seed: int
     folder: Path
+    file: str = ""
+    may_reuse_lab: bool = False
+    is_cpu_bound: bool = False
 
 
 class PlaceUnusableError(OutlastError):
@@ -67,46 +75,74 @@ class AwaitsOperatorError(PlaceUnusableError):
     """The only problem is a stopped server that, by the cluster's design, an operator must start manually."""
 
 
-class AssessedPlace(Protocol):
-    """An environment that runs an assessment's failures one at a time, on a cluster built by the user's own tools.
+class AssessedPlace(ABC):
+    """An environment that runs an assessment's failures: Outlast's labs, or a cluster that the user's tools built.
 
     Attributes:
-        title: A description for the report, such as "in place, on the attached cluster staging".
+        title: A description for the report, such as "in place, on the attached cluster staging". Labs have none.
         tries_fixes: Whether ``run`` can apply changed settings, so that fixes can be tested.
-        overhead_s: The typical duration of a run, not counting its workload.
+        explores: Whether to go on after the verdict, with a simulation and with repeats of severe findings.
+        has_labs: Whether each drill starts a lab in another process. Otherwise the drills run in this process, on a
+            cluster that exists, and nothing else may keep the process busy meanwhile.
     """
 
-    title: str
-    tries_fixes: bool
-    overhead_s: float
+    title = ""
+    tries_fixes = False
+    explores = False
+    has_labs = False
 
+    @abstractmethod
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
         """Return the failure scenarios for the cluster, in the order in which to run them.
 
         Each is adapted to this environment, or is an ``ExcludedFailure`` if it cannot run here.
         """
-        ...
+
+    def runnable_failures(self, spec: ClusterSpec) -> list[FailureMode]:
+        return [failure for failure in self.failures(spec) if isinstance(failure, FailureMode)]
 
     def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
         """Return the risks that remain untested after running every scenario that this environment supports."""
-        ...
+        return system(spec.system).untested_failures(spec)
 
     def review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
         """Return the results of reviewing the cluster's configuration, or None if there is nothing to review."""
-        ...
+        return system(spec.system).review_files(spec)
 
-    def replay(self, failure: str, seed: int) -> str:
-        """Return the command that repeats a failure, given its name."""
-        ...
+    @abstractmethod
+    def overhead_s(self, spec: ClusterSpec) -> float:
+        """Return the typical duration of a run, not counting its workload."""
 
+    def remaining(self, outline: AssessmentPlan) -> AssessmentPlan:
+        """Return the part of a plan that has yet to run. By default, that is the whole plan."""
+        return outline
+
+    @abstractmethod
+    def replay(self, failure: str, seed: int, *, file: str, has_fix: bool) -> str:
+        """Return the command that repeats a failure, given its name and its drill file, or "" if none does."""
+
+    @property
+    @abstractmethod
+    def store(self) -> Path:
+        """The directory in which the assessment is stored."""
+
+    @property
+    def capacity(self) -> int:
+        """How many runs may be in progress now."""
+        return 1
+
+    @abstractmethod
     async def run(self, run: PlacedRun) -> RunEnd:
         """Run one drill on a healthy cluster. On cancellation, heal the drill's faults. Raises PlaceUnusableError."""
-        ...
+
+    def phase(self, drill_file: str) -> str:
+        """Return what a drill that is in progress is doing."""
+        return "running"
 
     async def leave(self) -> None:
-        """Check the cluster after the last run. Raises PlaceUnusableError if the user has to repair it."""
-        ...
+        """Finish after the last run. Raises PlaceUnusableError if the user has to repair the cluster."""
+        return
 
     def completed(self, assessment: Assessment) -> Assessment:
         """Return the assessment so far, extended with the details that only this environment can provide."""
-        ...
+        return assessment

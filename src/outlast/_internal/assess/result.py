@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Container, Iterator, Sequence
 from dataclasses import replace
 from typing import Final, Literal
@@ -51,19 +50,6 @@ _ONLY_ON_REUSED_LAB: Final = (
 )
 
 
-def verdict_of(cases: Sequence[FailureCase], *, is_partial: bool) -> Literal["pass", "fail", "unknown"]:
-    """Return the assessment's verdict.
-
-    Args:
-        is_partial: Whether testing was incomplete. For example, a standard failure could not run, or the lab
-            differs from the user's files in a way that can change the results. The verdict then cannot be ``pass``.
-    """
-    if any(not finding.is_accepted for case in cases for finding in case.findings()):
-        return "fail"
-    is_covered = any(map(_evidence, listed(cases))) and all(case.is_settled for case in listed(cases))
-    return "pass" if is_covered and not is_partial else "unknown"
-
-
 def findings_of(cases: Sequence[FailureCase], seed: int) -> tuple[AssessedFinding, ...]:
     """Return the confirmed findings, followed by one entry for each kind of unconfirmed simulation finding."""
     is_harmless, left = _does_no_harm(cases), _causes_left(cases)
@@ -82,9 +68,10 @@ def findings_of(cases: Sequence[FailureCase], seed: int) -> tuple[AssessedFindin
 
 
 def _replay(trial: Trial | None, seed: int) -> str:
-    if trial and (place := trial.experiment.place):
-        return "" if trial.settings else place.replay(trial.experiment.drill.name, seed)
-    return shlex.join(["outlast", "drill", trial.file, "--seed", str(seed)]) if trial and trial.file else ""
+    if trial is None:
+        return ""
+    experiment = trial.experiment
+    return experiment.place.replay(experiment.drill.name, seed, file=trial.file, has_fix=bool(trial.settings))
 
 
 def _confirmed(

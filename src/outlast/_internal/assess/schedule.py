@@ -17,13 +17,12 @@ from outlast._internal.assess.cases import (
 )
 from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.fix import FixRound, cannot_start, failing, listed, rounds_of
+from outlast._internal.assess.lab_place import OVERHEAD_S
 from outlast._internal.assess.outcome import DATA_KINDS
 from outlast._internal.drill.run.shared_lab import may_hand_on_lab, needs_first_primary
 from outlast._internal.results.history.assessment import FindingKind
 
 SEVERE: Final = DATA_KINDS | {FindingKind.NO_FAILOVER}
-OVERHEAD_S: Final = 12.0
-"""The typical seconds that a run takes besides its workload: startup, the final read and removing the lab."""
 RUNS_MAX: Final = 3
 """The number of runs up to which a drill with a severe finding is repeated, to estimate how often it fails."""
 
@@ -127,9 +126,10 @@ def _stage(experiment: Experiment) -> _SharingStage:
 
 def wishes(cases: Sequence[FailureCase]) -> Iterator[PendingTrial]:
     """Yield the runs that are wanted now, the most valuable first. A trial may be running already, or appear twice."""
-    before = listed(cases)
-    place = before[0].experiment.place if before else None
-    rounds = rounds_of(cases) if place is None or place.tries_fixes else []
+    if not cases:
+        return
+    before, place = listed(cases), cases[0].experiment.place
+    rounds = rounds_of(cases) if place.tries_fixes else []
     yield from (required := list(_unjudged(before)))
     if any(not wish.trial.is_running for wish in required):
         return
@@ -138,8 +138,7 @@ def wishes(cases: Sequence[FailureCase]) -> Iterator[PendingTrial]:
         # Start no optional runs yet. A required run may still produce a finding, and optional runs would delay the
         # test of its fix.
         return
-    if place is not None or any(case.experiment.program for case in before):
-        # Skip the optional runs if the cluster is not in Outlast's own labs, or a client program is assessed.
+    if not place.explores:
         return
     groups = grouped(cases)
     yield from _repeats(group[0].case.first for group in _severe(groups))

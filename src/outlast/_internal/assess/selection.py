@@ -5,15 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from outlast._internal.assess.place import AssessedPlace
-from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.config.document import did_you_mean
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.lab.interfaces.assessment import FailureMode
-from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.history.assessment import DOWNTIME_SUFFIX, accepted_names
-
-_last_listed: list[tuple[ClusterSpec, Sequence[FailureMode]]] = []
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -101,16 +96,3 @@ def failure_names(values: object, option: str) -> tuple[str, ...]:
     if "" in names:
         raise ConfigError("the name of a failure is empty", key=option, hint="--dry-run lists the names")
     return tuple(dict.fromkeys(names))
-
-
-def failures_of(spec: ClusterSpec, place: AssessedPlace | None = None) -> Sequence[FailureMode]:
-    """Return the failure scenarios that an assessment tests on a cluster by default.
-
-    ``place`` is the environment that runs them, such as an attached cluster, or None for Outlast's own labs. For
-    labs, the last result is cached, because building the list is slow.
-    """
-    if place is not None:
-        return [failure for failure in place.failures(spec) if isinstance(failure, FailureMode)]
-    if not _last_listed or _last_listed[0][0] is not spec:
-        _last_listed[:] = [(spec, system(spec.system).failures(spec))]
-    return _last_listed[0][1]

@@ -8,10 +8,8 @@ from typing import Final, Literal
 
 from outlast._internal.assess.cases import FailureCase, Trial, settings_text
 from outlast._internal.assess.fix import rounds_of
-from outlast._internal.assess.local_labs import LocalLabs
 from outlast._internal.assess.schedule import Estimates
 from outlast._internal.base.clock import now_ns, seconds_between
-from outlast._internal.experiments.campaigns.executor import Executor
 from outlast._internal.results.history.assessment import FindingKind
 
 _WORDS: Final = {FindingKind.NEEDLESS_FAILOVER: "needless demotion"}
@@ -37,9 +35,7 @@ def label_of(trial: Trial) -> str:
     return trial.experiment.title + (f", with {settings_text(trial.settings)}" if trial.settings else "")
 
 
-def statuses(
-    cases: Sequence[FailureCase], estimates: Estimates, labs: Executor | None
-) -> Iterator[TrialStatus]:
+def statuses(cases: Sequence[FailureCase], estimates: Estimates) -> Iterator[TrialStatus]:
     """Yield a row for each failure on the user's configuration, then a row for each retest of the latest fix.
 
     A drill that the simulation proposed gets no row while it is still queued.
@@ -49,9 +45,8 @@ def statuses(
         trial = case.first
         label = f"With the fix: {trial.experiment.title}" if trial.settings else trial.experiment.title
         if trial.is_running:
-            phase = labs.phase(trial.file) if isinstance(labs, LocalLabs) else None
             left_s = estimates.of(trial.experiment) - seconds_between(trial.started_ns, now_ns())
-            yield TrialStatus(label, "running", phase or "running", max(0.0, left_s))
+            yield TrialStatus(label, "running", trial.experiment.place.phase(trial.file), max(0.0, left_s))
         elif kinds := dict.fromkeys(kind for outcome in trial.outcomes for kind in outcome.found):
             yield TrialStatus(
                 label, "found", ", ".join(_WORDS.get(kind, kind.replace("_", " ")) for kind in kinds)

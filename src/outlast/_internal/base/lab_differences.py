@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from outlast._internal.base.documents import JSON
 
 ACCEPT_OPTION: Final = "--accept-differences"
+ACCEPT_ON: Final = "accept_differences=on"
 ENTIRE_FILE: Final = "this configuration"
 """The value of ``LabDifference.yours`` when a difference does not concern a particular setting."""
 LAB_GAP: Final = "lab_gap"

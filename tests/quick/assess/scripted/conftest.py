@@ -10,8 +10,12 @@ from typing import Any
 import pytest
 from scripted_labs import ScriptedLabs
 
-from outlast._internal.assess import assessor
+from outlast._internal.assess import budget
+from outlast._internal.assess.lab_place import LabPlace
 from outlast._internal.assess.objectives import read_objectives
+from outlast._internal.assess.plan import plan_of
+from outlast._internal.assess.request import AssessmentRequest
+from outlast._internal.assess.runner import PlanRunner
 from outlast._internal.base.config import ClusterSpec, load_cluster
 from outlast._internal.base.config.loader import stored_drill
 from outlast._internal.lab.interfaces.assessment import FailureMode, ObservedSymptom, Remedy
@@ -60,10 +64,15 @@ def assess(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Awa
     monkeypatch.setattr(patroni, "untested_failures", lambda _self, _spec: ())
 
     async def run(
-        labs: ScriptedLabs, *, rto_s: float | None = None, rpo: str | None = None, **changes: Any
+        labs: ScriptedLabs,
+        *,
+        rto_s: float | None = None,
+        rpo: str | None = None,
+        progress=lambda _line: None,
+        **changes: Any,
     ) -> Assessment:
-        monkeypatch.setattr(assessor, "now_ns", lambda: labs.now_ns)
-        request = assessor.AssessmentRequest(
+        monkeypatch.setattr(budget, "now_ns", lambda: labs.now_ns)
+        request = AssessmentRequest(
             spec=load_cluster("patroni", ["profile=fast", "sync=off"]),
             seed=5,
             replay="outlast assess",
@@ -73,6 +82,7 @@ def assess(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Awa
             started_ns=0,
         )
         (store := tmp_path / "store").mkdir()
-        return await assessor.Assessor(replace(request, **changes), lambda _line: None).run(store, labs, labs)
+        plan = plan_of(replace(request, place=LabPlace(lambda _runs: labs, store), **changes))
+        return await PlanRunner(plan, progress).run()
 
     return run

@@ -8,10 +8,17 @@ from dataclasses import dataclass, field, replace
 import pytest
 from scripted_labs import Happening, report_of
 
-from outlast._internal.assess.assessor import AssessmentRequest, Assessor
-from outlast._internal.assess.place import AwaitsOperatorError, ExcludedFailure, PlaceUnusableError
+from outlast._internal.assess.place import (
+    AssessedPlace,
+    AwaitsOperatorError,
+    ExcludedFailure,
+    PlaceUnusableError,
+)
+from outlast._internal.assess.plan import plan_of
 from outlast._internal.assess.report import document, html
 from outlast._internal.assess.report.summary import early_end
+from outlast._internal.assess.request import AssessmentRequest
+from outlast._internal.assess.runner import PlanRunner
 from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.errors import ConfigError
@@ -24,7 +31,7 @@ SPEC = load_cluster("patroni", ["profile=fast", "sync=off"])
 
 
 @dataclass
-class ScriptedPlace:
+class ScriptedPlace(AssessedPlace):
     """A scripted place for an assessment.
 
     Attributes:
@@ -39,7 +46,10 @@ class ScriptedPlace:
     error: type = PlaceUnusableError
     title: str = "on the bench"
     tries_fixes: bool = False
-    overhead_s: float = 1.0
+    store: object = None
+
+    def overhead_s(self, _spec):
+        return 1.0
 
     def failures(self, spec):
         listed = {failure.drill.name: failure for failure in system(spec.system).failures(spec)}
@@ -53,10 +63,7 @@ class ScriptedPlace:
     def untested(self, _spec):
         return ()
 
-    def review(self, spec):
-        return system(spec.system).review_files(spec)
-
-    def replay(self, failure, _seed):
+    def replay(self, failure, _seed, **_):
         return f"again {failure}"
 
     async def run(self, run):
@@ -69,9 +76,6 @@ class ScriptedPlace:
         if len(self.runs) > self.breaks_after:
             raise self.error("db1 is down", hint="start it")
 
-    def completed(self, assessment):
-        return assessment
-
 
 async def assessed(place, store, **selection):
     request = AssessmentRequest(
@@ -82,7 +86,8 @@ async def assessed(place, store, **selection):
         place=place,
         selection=FailureSelection(**selection),
     )
-    return await Assessor(request, lambda _line: None).run(store, None, None)
+    place.store = store
+    return await PlanRunner(plan_of(request), lambda _line: None).run()
 
 
 @pytest.mark.parametrize(("shortens", "verdict"), [(False, "pass"), (True, "unknown")])

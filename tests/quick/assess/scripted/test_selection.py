@@ -202,9 +202,7 @@ def test_a_selection_that_cannot_be_honoured_is_refused_before_anything_starts(w
     assert [*runs_folder().iterdir()] == []
 
 
-async def test_the_progress_says_why_a_failure_runs_again(assess, monkeypatch):
+async def test_the_progress_says_why_a_failure_runs_again(assess):
     lines: list[str] = []
-    report = "outlast._internal.assess.assessor.Assessor._report"
-    monkeypatch.setattr(report, lambda _self, line: lines.append(line))
-    await assess(ScriptedLabs(lossy), selection=FailureSelection(only=("partition",)))
-    assert any(line.startswith("running again to confirm the result: ") for line in lines)
+    await assess(ScriptedLabs(lossy), selection=FailureSelection(only=("partition",)), progress=lines.append)
+    assert any(" running again to confirm the result: " in line for line in lines)

@@ -6,10 +6,15 @@ from types import SimpleNamespace
 import pytest
 from scripted_labs import Happening, report_of
 
-from outlast._internal.assess.assessor import AssessmentRequest, Assessor
+from outlast._internal.assess.drill_files import DrillFiles
+from outlast._internal.assess.lab_place import LabPlace
 from outlast._internal.assess.local_labs import LocalLabs
+from outlast._internal.assess.plan import plan_of
+from outlast._internal.assess.request import AssessmentRequest
 from outlast._internal.assess.schedule import Estimates, next_trial
 from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.assess.state import AssessmentState
+from outlast._internal.assess.trials import run_trial
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.config.loader import load_drill_to_run, stored_drill
 from outlast._internal.drill.run.shared_lab import may_hand_on_lab, needs_first_primary
@@ -114,17 +119,17 @@ async def test_a_new_lab_repeats_a_miss_but_does_not_hide_it(tmp_path, on_used, 
         simulate=False,
         selection=FailureSelection(only=("network-blip",)),
     )
-    assessor, labs = Assessor(request, lambda _line: None), UsedLabs(on_used)
+    labs = UsedLabs(on_used)
+    (case,) = AssessmentState(plan_of(replace(request, place=LabPlace(lambda _runs: labs, tmp_path)))).cases
     (tmp_path / "drills").mkdir()
-    assessor._files._store = tmp_path
-    (case,) = assessor._cases
-    await assessor._run_trial(case.first, labs)
+    DrillFiles(tmp_path).write(case.first)
+    await run_trial(case.first, 1, lambda _line: None)
     assert (labs.new_labs, bool(case.findings()), case.first.is_complete) == (is_repeated, has_finding, True)
 
 
 def test_failures_run_in_an_order_that_lets_them_share_labs():
     request = AssessmentRequest(spec=load_cluster("patroni"), seed=1, replay="", simulate=False)
-    cases, order = Assessor(request, lambda _line: None)._cases, []
+    cases, order = AssessmentState(plan_of(request)).cases, []
     cases[0].first.is_running = True
     while trial := next_trial(cases, Estimates(), left_s=3600, places=4):
         trial.is_running = True

@@ -6,11 +6,14 @@ from functools import cache
 import pytest
 from scripted_labs import Happening, report_of
 
-from outlast._internal.assess import assessor, result
+from outlast._internal.assess import plan, result
 from outlast._internal.assess.cases import Confirmed, FailureCase, Proof, Suspicion, combination, grouped
 from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.outcome import Occurrence, RunOutcome, outcome_of
+from outlast._internal.assess.request import AssessmentRequest
 from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.assess.state import AssessmentState
+from outlast._internal.assess.verdict import verdict_of
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.config.loader import stored_drill
 from outlast._internal.base.errors import UnavailableError
@@ -69,7 +72,7 @@ def case(*runs, of=None, fixed=None, suspicion=None, **objectives):
 
 
 def verdict(*cases):
-    return result.verdict_of(cases, is_partial=False)
+    return verdict_of(cases, is_partial=False)
 
 
 CLEAN, SPOILED = run(), RunOutcome(seed=1, gap="the fault had no effect")
@@ -409,7 +412,7 @@ def test_an_rpo_accepts_nothing_but_missing_writes(happening, anomalies, expecte
 
 @pytest.fixture
 def assessed(manager, monkeypatch):
-    """Return a function that makes an assessor whose runs all passed."""
+    """Return a function that makes an assessment whose runs all passed."""
 
     def prepared(failure, *_):
         if failure.drill.name == "impossible":
@@ -418,16 +421,13 @@ def assessed(manager, monkeypatch):
 
     def make(second="b", cluster=(), **request):
         manager(failures=[experiment().failure, experiment(second).failure])
-        asked = assessor.AssessmentRequest(
-            spec=replace(spec(), **dict(cluster)), seed=1, replay="", **request
-        )
-        made = assessor.Assessor(asked, print)
-        for one in made._cases:
+        asked = AssessmentRequest(spec=replace(spec(), **dict(cluster)), seed=1, replay="", **request)
+        made = AssessmentState(plan.plan_of(asked))
+        for one in made.cases:
             one.first.outcomes.append(CLEAN)
         return made
 
-    monkeypatch.setattr(assessor, "experiment_of", prepared)
-    monkeypatch.setattr(assessor, "check_spec", lambda _spec: None)
+    monkeypatch.setattr(plan, "experiment_of", prepared)
     return make
 
 
@@ -450,7 +450,8 @@ HARMLESS = replace(DECISIVE, decisive=False)
     ],
 )
 def test_passing_runs_are_not_enough(assessed, options, ended, expected):
-    assert assessed(**options)._assessment(ended).verdict == expected
+    assessment = assessed(**options).assessment(ended, 0)
+    assert (assessment.verdict, len(assessment.reasons)) == (expected, int(expected != "pass"))
 
 
 @pytest.mark.parametrize(

@@ -248,16 +248,16 @@ class InPlace(AttachedPlace):
             *super().untested(spec),
         ]
 
-    def remaining(self, plan: AssessmentPlan) -> AssessmentPlan:
+    def remaining(self, outline: AssessmentPlan) -> AssessmentPlan:
         """Return the plan without the failures that have already run. Raises ConfigError if none is left."""
-        failures = tuple(failure for failure in plan.failures if failure.name not in self._done)
+        failures = tuple(failure for failure in outline.failures if failure.name not in self._done)
         if not failures:
             raise ConfigError(
                 "the last assessment has tested every failure", key="--resume", hint="omit it to start again"
             )
         attached = self.cluster().attached
         rejoins = attached.manager_program or attached.platform
-        return replace(plan, failures=failures, caveat="" if rejoins else _NO_REJOIN)
+        return replace(outline, failures=failures, caveat="" if rejoins else _NO_REJOIN)
 
     async def run(self, run: PlacedRun) -> RunEnd:
         """Return the stored result if a resumed assessment has already run this drill. Otherwise run the drill."""

@@ -11,7 +11,7 @@ from typing import Final
 
 from outlast._internal.assess.attached.drills import for_attached, harshness, is_about_one_host, on_lab
 from outlast._internal.assess.attached.health import healthy_primary
-from outlast._internal.assess.place import ExcludedFailure, PlacedRun
+from outlast._internal.assess.place import AssessedPlace, ExcludedFailure, PlacedRun
 from outlast._internal.base.clock import deadline_ns, now_ns
 from outlast._internal.base.config import ClusterSpec, DrillSpec
 from outlast._internal.base.errors import ConfigError, OutlastError, UnavailableError
@@ -34,9 +34,7 @@ from outlast._internal.places.attached.guarded import AttachedCluster
 from outlast._internal.places.attached.host_facts import NodeHosts
 from outlast._internal.places.attached.refusals import DrillRefusal, RefusalKind, drill_refusal
 from outlast._internal.places.attached.spec import AttachedSpec
-from outlast._internal.results.history.assessment import Assessment, UntestedItem
-from outlast._internal.results.history.assessment_plan import AssessmentPlan
-from outlast._internal.results.history.review import ReviewItem
+from outlast._internal.results.history.assessment import UntestedItem
 from outlast._internal.results.history.rule_settings import RULE_SETTINGS
 from outlast._internal.results.report.run_report import RunReport
 from outlast._internal.translate.assessed_cluster import AssessedCluster
@@ -73,8 +71,8 @@ class PlaceRequest:
     settings: Sequence[str] = ()
 
 
-class AttachedPlace:
-    """Runs an assessment's drills on an attached cluster. It implements the protocol ``AssessedPlace``.
+class AttachedPlace(AssessedPlace):
+    """Runs an assessment's drills on an attached cluster.
 
     By default, it tries no fixes. A subclass sets ``title``, and overrides the methods that differ.
 
@@ -84,10 +82,6 @@ class AttachedPlace:
         subject: The description of the cluster that is being assessed.
         names: Maps the host names in ``subject`` to those in the attached cluster, where the names differ.
     """
-
-    title = ""
-    tries_fixes = False
-    overhead_s = 20.0
 
     def __init__(
         self, lab: str, subject: AssessedCluster, names: Mapping[str, str], request: PlaceRequest
@@ -134,25 +128,28 @@ class AttachedPlace:
         do not apply to an attached cluster.
         """
         if spec.system != SYSTEM:
-            return system(spec.system).untested_failures(spec)
+            return super().untested(spec)
         catalog = StackFailures(spec)
         of_labs = list(catalog.untested_on_sealed_hosts())
         return [item for item in catalog.untested() if item not in of_labs]
 
-    def review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
-        """Return the review of a cluster's configuration, or None if there is nothing to review."""
-        return system(spec.system).review_files(spec)
+    def overhead_s(self, spec: ClusterSpec) -> float:
+        return 20.0
+
+    @property
+    def store(self) -> Path:
+        return self.request.store
 
     async def start(self) -> None:
         """Do any setup that the first drill needs. A dry run does not call this. Raises OutlastError."""
 
-    def remaining(self, plan: AssessmentPlan) -> AssessmentPlan:
-        """Return the part of a plan that has yet to run. By default, that is the whole plan."""
-        return plan
-
-    def replay(self, failure: str, seed: int) -> str:
-        """Return the command that repeats the assessment for one failure."""
-        return redacted_command([*self.request.command, "--only", failure, "--seed", str(seed)])
+    def replay(self, failure: str, seed: int, *, file: str, has_fix: bool) -> str:
+        """Return the command that repeats the assessment for one failure. No command repeats a run with a fix."""
+        return (
+            ""
+            if has_fix
+            else redacted_command([*self.request.command, "--only", failure, "--seed", str(seed)])
+        )
 
     async def run(self, run: PlacedRun) -> RunEnd:
         """Wait until the cluster is healthy, and run the drill as ``outlast drill --lab`` does."""
@@ -186,8 +183,8 @@ class AttachedPlace:
         if run.spec.system == SYSTEM:
             cluster.run_notes = {RULE_SETTINGS: dict(facts_of(run.spec)["settings"]), **cluster.run_notes}
             cluster.host_versions = stated_versions(stack_of(run.spec))
-        replay = "" if run.settings else self.replay(drill.name, run.seed)
-        overdue_ns = deadline_ns(drill.duration_s + self.overhead_s)
+        replay = self.replay(drill.name, run.seed, file=run.file, has_fix=bool(run.settings))
+        overdue_ns = deadline_ns(drill.duration_s + self.overhead_s(run.spec))
 
         def say(text: str) -> None:
             """Show what a run is waiting for, once it takes longer than planned."""
@@ -213,13 +210,6 @@ class AttachedPlace:
     async def usable_primary(self) -> str:
         """Wait until the next failure may run, and return the primary. Raises PlaceUnusableError."""
         return await healthy_primary(self.cluster(), self.request.progress)
-
-    async def leave(self) -> None:
-        """Do nothing at the end of the assessment. A subclass whose cluster stays in use checks its health here."""
-
-    def completed(self, assessment: Assessment) -> Assessment:
-        """Return the assessment unchanged."""
-        return assessment
 
 
 def _with_grants(refusal: DrillRefusal, attached: AttachedSpec, drill: DrillSpec) -> str:

@@ -19,6 +19,7 @@ from typing import Any, Final
 import psycopg
 from psycopg.conninfo import make_conninfo
 
+from outlast._internal.assess.compose.early_refusal import unsupported_manager
 from outlast._internal.assess.compose.running_files import list_hosts, write_hosts, write_live_settings
 from outlast._internal.assess.compose.survey import SurveyedContainer, survey
 from outlast._internal.base.clock import now_ns
@@ -219,10 +220,7 @@ def _require_programs(containers: Sequence[SurveyedContainer], expected: Mapping
 def _require_support(member: SurveyedContainer) -> None:
     """Raise UnavailableError for a container that cannot be tested."""
     if "pg_autoctl" in member.programs:
-        raise UnavailableError(
-            "--compose does not support pg_auto_failover",
-            hint="run outlast assess on the Compose file without --compose, to test a translation",
-        )
+        raise unsupported_manager()
     if member.details["HostConfig"]["NetworkMode"].startswith(("container:", "none")):
         raise UnavailableError(
             f"{member.host} has no address of its own, so it cannot fail on its own",

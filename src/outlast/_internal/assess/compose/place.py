@@ -11,6 +11,7 @@ from typing import Final
 from outlast._internal.assess.attached.place import AttachedPlace, PlaceRequest
 from outlast._internal.assess.compose.attaching import deployed_spec, is_on_generated_line
 from outlast._internal.assess.compose.copies import ProjectCopy
+from outlast._internal.assess.compose.early_refusal import require_manager
 from outlast._internal.assess.compose.fix import ProjectFix, project_fix
 from outlast._internal.assess.compose.joining import JoinedCluster
 from outlast._internal.assess.compose.project import ScratchProject
@@ -48,6 +49,7 @@ async def compose_place(files: Sequence[Path], request: PlaceRequest) -> AsyncIt
             f"{others[0].partition('=')[0]} cannot be set with --compose; edit your files", key="--set"
         )
     entry = request.settings[-1].removeprefix(_ENTRY) if request.settings else ""
+    require_manager([str(file) for file in files])
     project = ScratchProject.plan(files, allow_network=request.allow_network)
     rollout = plan_rollout(project, container_labels())
     copy, sources = ProjectCopy(project, request.progress), ProjectSources(files)

@@ -30,7 +30,8 @@ A fault with ``heal: after_failover`` is kept for this much longer, so that heal
 class KubernetesPlace(AttachedPlace, ABC):
     """The base class for running an assessment's failure scenarios on a cluster that is attached through Kubernetes."""
 
-    overhead_s = 15.0
+    def overhead_s(self, spec: ClusterSpec) -> float:
+        return 15.0
 
     @abstractmethod
     def failure_list(self, spec: ClusterSpec) -> FailureList:

@@ -24,7 +24,7 @@ from outlast._internal.base.config.cluster import NODES_MAX
 from outlast._internal.base.config.document import kind_of
 from outlast._internal.base.config.formats.base import Path as KeyPath
 from outlast._internal.base.errors import ConfigError, OutlastError, UnavailableError
-from outlast._internal.base.lab_differences import LabDifference, described
+from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.formats.errors import NotEditableError
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.places.attached.spec import parse_grants
@@ -36,7 +36,6 @@ from outlast._internal.places.kubernetes.cloudnative.settings import (
 from outlast._internal.places.kubernetes.cluster import KubernetesCluster
 from outlast._internal.places.kubernetes.discovery.source import KUBERNETES, parse_source
 from outlast._internal.results.history.assessment import ConfigChange
-from outlast._internal.results.history.assessment_plan import AssessmentPlan
 from outlast._internal.results.history.review import REVIEW_KEY, ReviewItem
 from outlast._internal.review.files.manifests import review_manifest
 from outlast._internal.translate.assessed_cluster import AssessedCluster
@@ -173,13 +172,6 @@ class _ManifestCopyPlace(KubernetesPlace):
         cluster = super().cluster()
         cluster.needs_candidate = len(cluster.spec.nodes) > 1
         return cluster
-
-    def remaining(self, plan: AssessmentPlan) -> AssessmentPlan:
-        """Print how the temporary cluster will differ from the user's manifest, and return the plan unchanged."""
-        for decisive, label in ((True, "differs decisively"), (False, "differs")):
-            for line in described(self.subject.spec.differences, decisive=decisive):
-                self.request.progress(f"{label}: {line}")
-        return plan
 
     def failure_list(self, spec: ClusterSpec) -> FailureList:
         return FailureList.of_cloudnative(spec)

@@ -9,15 +9,23 @@ from rich.console import Console
 from outlast._internal.assess.report.columns import add_columns
 from outlast._internal.assess.report.with_fix import AFTER_HEALING
 from outlast._internal.assess.report.wording import count, elapsed, sentence
+from outlast._internal.base.lab_differences import LabDifference, described
 from outlast._internal.results.history.assessment import UntestedItem
 from outlast._internal.results.history.assessment_plan import AssessmentPlan, PlannedFailure
+from outlast._internal.results.report.lab_differences import add_differences
 from outlast._internal.results.report.lines import WIDTH_MAX, Lines, Span
 
 
-def print_plan(console: Console, plan: AssessmentPlan) -> None:
-    """Print each failure with its limit and expected time, and what would not be tested."""
+def print_plan(console: Console, plan: AssessmentPlan, *, verbose: bool = False) -> None:
+    """Print what prevents a pass, each failure with its limit and expected time, and what would not be tested.
+
+    ``verbose`` also lists the differences that cannot change the result.
+    """
     out = Lines(console)
     out.width = min(out.width, WIDTH_MAX)
+    if plan.start_error:
+        out.prose(sentence(f"The cluster does not start as written: {plan.start_error}"), "bold red")
+        out.prose("Only a copy with the review's corrections would be tested.")
     total = elapsed(sum(failure.expected_s for failure in plan.failures))
     pace = (
         f"{plan.place}, one at a time, in about {total}"
@@ -26,15 +34,40 @@ def print_plan(console: Console, plan: AssessmentPlan) -> None:
     )
     out.prose(f"This would test {count(len(plan.failures), 'failure')}, {pace}.", "bold")
     out.prose(plan.cluster, "dim")
+    _add_list(out, "No run can pass", plan.obstacles)
+    _add_list(out, "Warnings", distinct_warnings(plan.warnings, plan.differences))
+    # A lab's harmless differences are much the same for all files. Those of a scratch copy show how it is isolated.
+    is_brief = not (verbose or plan.place)
+    add_differences(
+        out, [difference for difference in plan.differences if difference.decisive or not is_brief]
+    )
     out.line()
     header = [(text, "bold") for text in ("Name", "Failure", "Limit", "Takes")]
     add_columns(out, [header, *map(_row, plan.failures)], wrapped=1)
     if any(failure.after_healing for failure in plan.failures):
         out.prose(AFTER_HEALING, "dim", ("* ", "dim"))
     out.prose(plan.caveat, "yellow")
-    _add_untested(out, "Excluded, so the result cannot be a pass", plan.excluded)
+    _add_untested(out, "Excluded", plan.excluded)
     _add_untested(out, "Not tested", plan.not_tested)
+    if is_brief and (others := described(plan.differences, decisive=False)):
+        out.line()
+        out.prose(
+            f"-v lists {count(len(others), 'thing')} that the lab supplies or changes harmlessly.", "dim"
+        )
     out.print()
+
+
+def distinct_warnings(warnings: Sequence[str], differences: Sequence[LabDifference]) -> list[str]:
+    """Return each warning once, without those that repeat a decisive difference."""
+    repeated = tuple(difference.lab for difference in differences if difference.decisive and difference.lab)
+    return [warning for warning in dict.fromkeys(warnings) if not warning.endswith(repeated)]
+
+
+def _add_list(out: Lines, heading: str, items: Sequence[str]) -> None:
+    if items:
+        out.heading(heading)
+    for item in items:
+        out.prose(item, lead=("   - ", "yellow"))
 
 
 def _add_untested(out: Lines, heading: str, items: Sequence[UntestedItem]) -> None:

@@ -11,7 +11,6 @@ from rich.console import Console
 from outlast._internal.assess.report.exceptions import (
     ACCEPT_WAITS,
     intended_waits,
-    notes_besides_waits,
     remaining_risks,
 )
 from outlast._internal.assess.report.findings import (
@@ -35,40 +34,36 @@ LABEL_WIDTH: Final = 11
 HEIGHT_MAX: Final = 45
 """The number of lines that the summary tries to fit in, without the suggested patch and the text around it."""
 _SIMULATED_ITEMS_MAX: Final = 2
-_CHANGE_LINES_FACTOR: Final = 3
-"""The line limit for the recommended change, and for its cost, as a multiple of the limit for a list item."""
 _BULLET: Final = ("   - ", "dim")
 
 
 @dataclass(frozen=True, slots=True)
 class ScreenRoom:
-    """The size limits for one rendering of the summary.
+    """The size limits for one rendering of the summary. An item is shown whole or not at all.
 
     Attributes:
         rows: The maximum number of table rows for individual failures.
         items: The maximum number of items in each list that explains the verdict.
         remarks: The maximum number of items in each list that does not affect the verdict. If this is 0, the
             summary only counts those items.
-        lines: The maximum number of lines for each item.
     """
 
     rows: int
     items: int
     remarks: int
-    lines: int
 
 
 _ROOMS: Final = (
-    ScreenRoom(30, 8, 8, 8),
-    ScreenRoom(30, 6, 4, 4),
-    ScreenRoom(20, 5, 2, 3),
-    ScreenRoom(20, 5, 0, 3),
-    ScreenRoom(14, 3, 0, 3),
-    ScreenRoom(14, 2, 0, 2),
-    ScreenRoom(8, 2, 0, 2),
-    ScreenRoom(8, 1, 0, 1),
-    ScreenRoom(4, 1, 0, 1),
-    ScreenRoom(2, 1, 0, 1),
+    ScreenRoom(30, 8, 8),
+    ScreenRoom(30, 6, 4),
+    ScreenRoom(20, 5, 2),
+    ScreenRoom(20, 5, 0),
+    ScreenRoom(14, 3, 0),
+    ScreenRoom(14, 2, 0),
+    ScreenRoom(14, 1, 0),
+    ScreenRoom(8, 1, 0),
+    ScreenRoom(4, 1, 0),
+    ScreenRoom(2, 1, 0),
 )
 
 
@@ -97,8 +92,6 @@ class SummaryScreen:
         add_headline(self._out, self._assessment)
         self._differences()
         add_summary_table(self._out, self._assessment, self._room.rows)
-        for note in notes_besides_waits(self._assessment):
-            self._out.prose(note)
         self._findings()
         self._waits()
         self._risks()
@@ -111,17 +104,6 @@ class SummaryScreen:
         self._recommendation()
         return self._out
 
-    def _text(self, text: str, lead: Span, lines_max: int, style: str = "") -> None:
-        """Add wrapped text, truncated to ``lines_max`` lines."""
-        width = self._out.width - len(lead[0])
-        lines = wrap(text, width)
-        if len(lines) > lines_max:
-            lines = lines[:lines_max]
-            lines[-1] = f"{wrap(lines[-1], width - 2)[0]} …"
-        for line in lines:
-            self._out.line(lead, (line, style))
-            lead = (" " * len(lead[0]), "")
-
     def _section(self, heading: str, items: Sequence[tuple[Span, str]], items_max: int | None = None) -> None:
         """Add a heading and a list of (prefix, text) items. If some are omitted, the heading shows the counts."""
         shown = items[: self._room.items if items_max is None else items_max]
@@ -131,7 +113,7 @@ class SummaryScreen:
             heading if len(shown) == len(items) else f"{heading} ({len(shown)} of {len(items)} shown)"
         )
         for lead, text in shown:
-            self._text(text, lead, self._room.lines)
+            self._out.prose(text, lead=lead)
 
     def _omit(self, number: int, noun: str) -> None:
         if number:
@@ -226,14 +208,14 @@ class SummaryScreen:
     def _recommendation(self) -> None:
         if (remedy := self._assessment.recommendation) is None:
             return
-        out, lines_max = self._out, self._room.lines * _CHANGE_LINES_FACTOR
+        out = self._out
         out.heading(f"Recommended change ({proof_text(remedy)})")
         style = "green" if remedy.verified else "yellow"
-        self._text(change_text(remedy), out.label("Settings"), lines_max, style)
-        self._text(rerun_result(remedy), out.label("Result"), self._room.lines, style)
+        out.prose(change_text(remedy), style, out.label("Settings"))
+        out.prose(rerun_result(remedy), style, out.label("Result"))
         if not remedy.verified:
             out.field("Next", unverified_advice(self._assessment))
-        self._text(sentence(remedy.cost), out.label("Cost"), lines_max)
+        out.field("Cost", sentence(remedy.cost))
 
 
 def _finding_line(entry: FindingEntry) -> str:

@@ -84,6 +84,8 @@ def _result(assessment: Assessment) -> str:
             f"Add {ACCEPT_OPTION} to get a verdict with the simulated one."
         )
     if not tested_failures_passed(assessment):
+        if assessment.reasons:
+            return f"There is no verdict: {', and '.join(assessment.reasons)}.{also}"
         tested = count(len(listed_failures(assessment)), "tested failure")
         what = "your program" if assessment.program else "this configuration"
         return f"There is no verdict: the results of {tested} are not enough to assess {what}.{also}"

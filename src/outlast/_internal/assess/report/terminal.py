@@ -18,7 +18,11 @@ from outlast._internal.assess.report.changes import (
     steps_of,
 )
 from outlast._internal.assess.report.columns import add_columns
-from outlast._internal.assess.report.exceptions import acceptance_notes, is_downtime_excused
+from outlast._internal.assess.report.exceptions import (
+    acceptance_notes,
+    is_downtime_excused,
+    notes_besides_waits,
+)
 from outlast._internal.assess.report.findings import FindingEntry, finding_entries, rerun_result
 from outlast._internal.assess.report.headline import add_headline
 from outlast._internal.assess.report.labels import proof_text
@@ -66,6 +70,8 @@ def print_assessment(console: Console, assessment: Assessment, *, verbose: bool 
         _finding(out, entry, verbose, is_programs=bool(assessment.program))
     _limits(out, assessment, verbose)
     out.line()
+    for note in acceptance_notes(assessment):
+        out.prose(note)
     if not assessment.program:
         out.prose(simulation_note(assessment))
     if verbose and assessment.replay:
@@ -87,6 +93,8 @@ def print_assessment_summary(console: Console, assessment: Assessment, reference
         _patch(out, assessment, remedy.changes)
     add_before_after(out, assessment)
     out.line()
+    for note in notes_besides_waits(assessment):
+        out.prose(note)
     out.line(("Full report: ", "dim"), (f"outlast report {shlex.quote(reference)}", ""))
     out.print()
 
@@ -104,8 +112,6 @@ def _program_summary(console: Console, assessment: Assessment) -> Lines:
     add_summary_table(out, assessment, len(assessment.tested))
     for failure in assessment.tested:
         out.prose(sentence(failure.note), "yellow", (f"{failure.name}: ", "yellow"))
-    for note in acceptance_notes(assessment):
-        out.prose(note)
     for entry in finding_entries(assessment):
         _finding(out, entry, verbose=False, is_programs=True)
     _limits(out, assessment, verbose=True)
@@ -142,8 +148,6 @@ def _overview(console: Console, assessment: Assessment, verbose: bool) -> Lines:
     add_headline(out, assessment)
     add_differences(out, assessment.differences)
     _recovery_table(out, assessment, verbose)
-    for note in acceptance_notes(assessment):
-        out.prose(note)
     add_before_after(out, assessment)
     return out
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from pydantic import JsonValue
@@ -20,14 +21,15 @@ from outlast._internal.assess.sources.own_files import (
     named_deployment,
     own_files,
 )
-from outlast._internal.assess.sources.subject import read_subject
+from outlast._internal.assess.sources.subject import read_subject, subject_in_files
 from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.config.document import Document, Place
 from outlast._internal.base.config.loader import PRESETS, clusters_in
 from outlast._internal.base.config.overrides import parse_override
 from outlast._internal.base.config.serialise import to_document
 from outlast._internal.base.errors import ConfigError
-from outlast._internal.base.lab_differences import MANAGER_STAYS_DOWN, LabDifference, described
+from outlast._internal.base.interrupts import interruptible
+from outlast._internal.base.lab_differences import MANAGER_STAYS_DOWN, LabDifference
 from outlast._internal.deployment.stack.clusters import UserCluster, UserClusters
 from outlast._internal.places.as_written.reading.arguments import is_cluster_file
 from outlast._internal.places.as_written.reading.reader import read_stack
@@ -45,45 +47,93 @@ async def read_assessed(
     format_: str | None = None,
     translate: bool = False,
     ignore: Sequence[str] = (),
+    found: UserClusters | None = None,
 ) -> AssessedCluster:
-    """Return the cluster to assess.
+    """Return the cluster to assess. Raises the same errors as ``read_subject``.
 
-    `ignore` names the review rules to turn off. Raises the same errors as ``read_subject``.
+    Args:
+        ignore: The review rules to turn off.
+        found: The clusters in `sources`, if the caller has already searched them.
     """
-    reason, found = "", own_files(sources)
-    chosen = chosen_cluster(found, options.cluster, translate=translate) if found else None
-    if found and chosen:
-        reason = "" if translate else _translation_reason(found, chosen, options, format_)
-        if reason and chosen.loose is None:
-            raise ConfigError(reason, file=chosen.origin, hint="omit it, or add --translate")
-        if not translate and not reason:
-            stated: dict[str, JsonValue] = {"files": list(sources)}
-            if options.cluster:
-                stated["stack"] = {"cluster": options.cluster}
-            (spec,) = clusters_in(Document(stated, {(): Place(".")}), "", options.settings, None)
-            return _as_written(spec, sources, ignore)
-        if options.cluster:
-            sources = _files_to_translate(chosen) if len(found.clusters) > 1 else sources
-            options = replace(options, cluster=chosen.scope or None)
-    elif translate and format_ is None and len(sources) == 1 and _is_outlasts_own(sources[0]):
-        raise ConfigError(
-            "--translate requires the programs' own files, not a preset or a cluster file",
-            file=sources[0],
-            hint="omit it, or pass files such as patroni.yml",
+    if not sources or any(map(attached_by, sources)):
+        return await read_subject(
+            sources,
+            settings=options.settings,
+            system=options.system,
+            nodes=options.nodes,
+            cluster=options.cluster,
+            format_=format_,
         )
-    subject = await read_subject(
-        sources,
-        settings=options.settings,
-        system=options.system,
-        nodes=options.nodes,
-        cluster=options.cluster,
-        format_=format_,
+    with interruptible():
+        subject = assessed_files(
+            sources, found or own_files(sources), options, format_=format_, translate=translate
+        )
+    return _as_written(subject.spec, sources, ignore) if subject.spec.system == SYSTEM else subject
+
+
+def assessed_files(
+    sources: Sequence[str],
+    found: UserClusters | None,
+    options: ImportOptions,
+    *,
+    format_: str | None = None,
+    translate: bool = False,
+) -> AssessedCluster:
+    """Return the cluster of a preset or of files, in which discovery has `found` clusters. Raises ConfigError."""
+    chosen = chosen_cluster(found, options.cluster, translate=translate) if found else None
+    if found is None or chosen is None:
+        if (
+            translate
+            and format_ is None
+            and len(sources) == 1
+            and (sources[0] in PRESETS or is_cluster_file(sources[0]))
+        ):
+            raise ConfigError(
+                "--translate requires the programs' own files, not a preset or a cluster file",
+                file=sources[0],
+                hint="omit it, or pass files such as patroni.yml",
+            )
+        return subject_in_files(sources, options, format_)
+    if translate:
+        return _translated(found, chosen, options, format_)
+    if reason := _translation_reason(found, chosen, options, format_):
+        if chosen.loose is None:
+            raise ConfigError(reason, file=chosen.origin, hint="omit it, or add --translate")
+        subject = _translated(found, chosen, options, format_)
+        warning = f"your files are translated instead of run as written: {reason}"
+        return replace(subject, warnings=(warning, *subject.warnings))
+    stated: dict[str, JsonValue] = {"files": list(sources)}
+    if options.cluster:
+        stated["stack"] = {"cluster": options.cluster}
+    (spec,) = clusters_in(Document(stated, {(): Place(".")}), "", options.settings, None)
+    return _as_written(spec, sources, ())
+
+
+def _translated(
+    found: UserClusters, chosen: UserCluster, options: ImportOptions, format_: str | None
+) -> AssessedCluster:
+    """Translate the files of the chosen cluster, and no others that its directory may hold. Raises ConfigError."""
+    sources = list(found.arguments)
+    named = [source for source in sources if not Path(source).is_dir()]
+    if len(found.clusters) > 1:
+        sources = _files_to_translate(chosen)
+    elif chosen.loose and named != sources:
+        sources = list(dict.fromkeys([*_files_to_translate(chosen), *named]))
+    if options.cluster:
+        options = replace(options, cluster=chosen.scope or None)
+    subject = subject_in_files(sources, options, format_)
+    spec = subject.spec
+    managers = {member.file.kind for member in chosen.members} - {"pgpool"}  # Pgpool-II may only be a proxy
+    is_overridden = options.system or any(
+        parse_override(text).path == ("system",) for text in options.settings
     )
-    if subject.spec.system == SYSTEM:  # the argument was a cluster file with the key `files`
-        return _as_written(subject.spec, sources, ignore)
-    warnings = [f"your files are translated instead of run as written: {reason}"] if reason else []
-    spec = _with_restart_policy(subject.spec, chosen) if chosen else subject.spec
-    return replace(subject, spec=spec, warnings=(*warnings, *subject.warnings))
+    if managers and spec.system not in (*managers, "pgpool") and not is_overridden:
+        raise ConfigError(
+            f"the cluster {chosen.name} uses {min(managers)}, but these files translate to one that uses {spec.system}",
+            file=chosen.origin,
+            hint=f"pass only the cluster's own files, such as {chosen.members[0].file.path}",
+        )
+    return replace(subject, spec=_with_restart_policy(spec, chosen))
 
 
 def _with_restart_policy(translation: ClusterSpec, cluster: UserCluster) -> ClusterSpec:
@@ -101,22 +151,6 @@ def _with_restart_policy(translation: ClusterSpec, cluster: UserCluster) -> Clus
     lab = "manager-kill leaves it down until the clients have recovered"
     difference = LabDifference(file=cluster.origin, yours=MANAGER_STAYS_DOWN, lab=lab, decisive=False)
     return replace(translation, differences=(*translation.differences, difference))
-
-
-def assumptions(spec: ClusterSpec) -> list[str]:
-    """Return the lab's assumptions as lines of text: where clients connect, and its minor differences from the files.
-
-    The list is empty unless the lab runs the user's files as written.
-    """
-    if spec.system != SYSTEM:
-        return []
-    entry = f"clients connect to {facts_of(spec)['entry']} (see the setting stack.entry)"
-    return [entry, *described(spec.differences, decisive=False)]
-
-
-def _is_outlasts_own(source: str) -> bool:
-    """Return whether a source is a preset or a cluster file, and does not describe an attached cluster."""
-    return not attached_by(source) and (source in PRESETS or is_cluster_file(source))
 
 
 def _files_to_translate(cluster: UserCluster) -> list[str]:

@@ -74,7 +74,7 @@ def _review_of_listed(document: Document, ignore: Sequence[str], cluster: str | 
 
 
 def review_for_lab(
-    sources: Sequence[str],
+    found: UserClusters | None,
     ignore: Sequence[str] = (),
     cluster: str | None = None,
     *,
@@ -83,13 +83,11 @@ def review_for_lab(
 ) -> FileReviews | None:
     """Return the review of the cluster that a lab would run. Raises ConfigError.
 
-    Return None if `sources` do not identify such a cluster through configuration files or operator manifests.
+    Return None if the sources do not identify such a cluster through configuration files or operator manifests.
     """
-    found = own_files(sources)
-    chosen = chosen_cluster(found, cluster, translate=translate) if found else None
     if found is None:
         return None
-    if chosen:
+    if chosen := chosen_cluster(found, cluster, translate=translate):
         return review_found(found, ignore, chosen.name)
     found = found.with_manifests()
     operated = found.operated(cluster)
@@ -98,15 +96,14 @@ def review_for_lab(
     return review_found(found, ignore, cluster, rto_s) if _are_cloudnative(operated) else None
 
 
-def require_lab_for(sources: Sequence[str], cluster: str | None) -> None:
+def require_lab_for(found: UserClusters, cluster: str | None) -> None:
     """Raise ConfigError if the sources have only CloudNativePG clusters, because no local lab can run those."""
-    found = own_files(sources)
-    if found is None or found.clusters:
+    if found.clusters:
         return
     operated = found.with_manifests().operated(cluster)
     if not _are_cloudnative(operated):
         return
-    words = [*(argument(Path(source)) for source in sources), "--kubernetes", "CONTEXT"]
+    words = [*(argument(Path(source)) for source in found.arguments), "--kubernetes", "CONTEXT"]
     if cluster or operated[1:]:
         words += ["--cluster", shlex.quote(operated[0].name)]
     raise ConfigError(

@@ -59,25 +59,40 @@ async def read_subject(
     others = [source for source in sources if source not in attached]
     if format_ and not others:
         raise ConfigError("applies only to files, not to an attached cluster", key="--format", hint="omit it")
-    if len(sources) == 1 and others and format_ is None and is_described(sources[0]):
+    if not attached:
+        return subject_in_files(sources, options, format_)
+    # Imported here, because it loads psycopg.
+    from outlast._internal.places.attached.local_copy import live_readers
+
+    ((name, found),) = attached.items()
+    subject = subject_in_files(others, options, format_, await live_readers(found, name))
+    warnings = subject.warnings
+    if name in PRESETS:
+        warnings = (f"using the attached cluster {name}, not the preset with the same name", *warnings)
+    return replace(subject, warnings=warnings, sources=tuple(sources))
+
+
+def subject_in_files(
+    sources: Sequence[str],
+    options: ImportOptions,
+    format_: str | None,
+    live: Sequence[tuple[Importer, Source]] = (),
+) -> AssessedCluster:
+    """Return the cluster of a preset or a cluster file, or else translate the files. Raises ConfigError.
+
+    `live` holds what was read from an attached cluster.
+    """
+    if len(sources) == 1 and not live and format_ is None and is_described(sources[0]):
         return _described(sources[0], options)
-    for source in others:
+    for source in sources:
         if source in PRESETS:
             raise ConfigError(
                 f"the preset {source} cannot be combined with other sources",
                 hint="specify only the preset, and change its settings with --set",
             )
-    _, warnings = expanded(others)
-    live: list[tuple[Importer, Source]] = []
-    for source, found in attached.items():
-        # Imported here, because it loads psycopg.
-        from outlast._internal.places.attached.local_copy import live_readers
-
-        live = await live_readers(found, source)
-        if source in PRESETS:
-            warnings.append(f"using the attached cluster {source}, not the preset with the same name")
-    subject = translated_cluster(others, live, format_, options)
-    return replace(subject, warnings=(*warnings, *subject.warnings), sources=tuple(sources))
+    _, warnings = expanded(sources)
+    subject = translated_cluster(sources, live, format_, options)
+    return replace(subject, warnings=(*warnings, *subject.warnings))
 
 
 def _described(source: str, options: ImportOptions) -> AssessedCluster:

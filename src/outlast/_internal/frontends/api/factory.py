@@ -75,7 +75,7 @@ def cluster(
         return OwnCluster(None, lab, limits, keep=True, fast_forward=fast_forward)
     texts = [f"{key}={json.dumps(value, default=os.fspath)}" for key, value in settings.items()]
     spec = with_route(load_cluster(what, texts), route)
-    unique = f"{spec.name[:STEM_MAX]}-{secrets.token_hex(NAME_BYTES)}"
+    unique = f"{spec.name[:STEM_MAX].lower()}-{secrets.token_hex(NAME_BYTES)}"
     lookup.lab_folder(name or unique)  # raises an error for an invalid name
     return OwnCluster(spec, name or unique, limits, keep=keep, fast_forward=fast_forward)
 

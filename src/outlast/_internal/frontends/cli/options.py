@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 import click
 
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import ACCEPT_ON
 from outlast._internal.base.secrets import redacted_command
 from outlast._internal.base.units import parse_duration_s
 from outlast._internal.frontends.cli.value_type import RegisteredChoice, ValueType
@@ -23,14 +24,11 @@ if TYPE_CHECKING:
 F = TypeVar("F", bound=Callable[..., object])
 
 FAST_FORWARD_ON: Final = "fast_forward=on"
-_ACCEPT_ON: Final = "accept_differences=on"
-_FLAGS: Final = {FAST_FORWARD_ON: "--fast-forward", _ACCEPT_ON: "--accept-differences"}
+_FLAGS: Final = {FAST_FORWARD_ON: "--fast-forward", ACCEPT_ON: "--accept-differences"}
 
 SEED_MAX: Final = 2**63 - 1
 _DRAWN_BITS: Final = 31
 """The number of bits in a generated seed. Few bits keep the seed short enough to read and type."""
-HTTP_KEY: Final = "workload.command.http"
-"""The key of the drill setting that holds the list of ``--http`` URLs."""
 http_option = click.option(
     "--http",
     multiple=True,
@@ -113,7 +111,7 @@ class RunOptions:
         ``--accept-differences`` is appended if it is set.
         """
         own = given(*(("--dsn", dsn) for dsn in self.dsn), *(("--allow", what) for what in self.allow))
-        accepted = [_FLAGS[_ACCEPT_ON]] if self.accept_differences else []
+        accepted = [_FLAGS[ACCEPT_ON]] if self.accept_differences else []
         return [*(own or given(("--lab", self.lab))), *accepted]
 
     def overrides(self, **more: str | None) -> tuple[str, ...]:
@@ -230,7 +228,7 @@ def collect(into: type, *options: Decorator) -> Decorator:
                 map(values.get, ("lab", "dsn", "compose", "kubernetes"))
             )
             if is_new_lab and values.pop("accept_differences", False):
-                values["sets"] += (_ACCEPT_ON,)
+                values["sets"] += (ACCEPT_ON,)
             names = [field.name for field in fields(into) if field.name in values]
             return command(options=into(**{name: values.pop(name) for name in names}), **values)
 

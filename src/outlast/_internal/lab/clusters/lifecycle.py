@@ -58,6 +58,7 @@ class BringUp:
 
 def free_name(wanted: str) -> str:
     """Return ``wanted`` if no lab has that name, or else ``wanted`` with a random suffix."""
+    wanted = wanted.lower()
     return wanted if not (labs_folder() / wanted).exists() else f"{wanted}-{secrets.token_hex(2)}"
 
 
@@ -67,7 +68,7 @@ def unique_name(stem: str) -> str:
     A run reaches its lab by name. If the lab were removed and another lab took the name, the run would signal the
     processes of that lab, and finally remove it.
     """
-    return f"{stem[:_STEM_CHARS_MAX]}-{secrets.token_hex(3)}"
+    return f"{stem[:_STEM_CHARS_MAX].lower()}-{secrets.token_hex(3)}"
 
 
 def _taken(name: str) -> ConfigError:

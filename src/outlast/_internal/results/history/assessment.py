@@ -233,6 +233,7 @@ class Assessment:
         tested_before: The results of the same cluster before its configuration last changed.
         compared_with: The directory of the earlier assessment that ``tested_before`` comes from.
         program: The command of the program that was assessed, or "" if the assessment was of a cluster.
+        reasons: Why the verdict is not ``pass``. Assessments of earlier releases have none.
     """
 
     verdict: Literal["pass", "fail", "unknown"]
@@ -269,6 +270,7 @@ class Assessment:
     tested_before: tuple[TestedFailure, ...] = ()
     compared_with: str = ""
     program: str = ""
+    reasons: tuple[str, ...] = ()
 
 
 DOWNTIME_KINDS: Final = frozenset(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.results.history.assessment import RecoveryObjectives, UntestedItem
 
 
@@ -40,6 +41,11 @@ class AssessmentPlan:
         excluded: The scenarios that cannot run, each with what is needed to run it. If there are any, the
             assessment cannot pass.
         caveat: What may stop the assessment before it has run every scenario, or "".
+        differences: How the tested cluster would differ from the user's files.
+        warnings: Assumptions, and remarks on the configuration.
+        obstacles: Why the assessment cannot pass, whatever its runs show.
+        start_error: Why the cluster does not start as written, or "". The failures would then be tested only with
+            the review's corrections.
     """
 
     cluster: str
@@ -49,3 +55,7 @@ class AssessmentPlan:
     place: str = ""
     excluded: tuple[UntestedItem, ...] = ()
     caveat: str = ""
+    differences: tuple[LabDifference, ...] = ()
+    warnings: tuple[str, ...] = ()
+    obstacles: tuple[str, ...] = ()
+    start_error: str = ""

@@ -5,28 +5,22 @@ from __future__ import annotations
 import os
 import shutil
 from collections.abc import Mapping, Sequence
-from pathlib import Path
 from typing import Final
 
 import click
-from click.core import ParameterSource
 
-from outlast._internal.assess.objectives import read_objectives
 from outlast._internal.assess.selection import failure_names
-from outlast._internal.assess.sources.own_files import require_lab_for, review_for_lab
-from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config.importers.registry import IMPORTERS
 from outlast._internal.base.config.loader import PRESETS
-from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.interrupts import interruptible
+from outlast._internal.frontends.cli.assess.combinations import check_combination
 from outlast._internal.frontends.cli.assess.options import AssessOptions as AssessOptions
 from outlast._internal.frontends.cli.assess.review import (
     STANDARD_STREAM,
-    check_sarif_file,
     required_review,
     show_review,
     write_sarif,
 )
-from outlast._internal.frontends.cli.console import ERR
 from outlast._internal.frontends.cli.differences import accept_option
 from outlast._internal.frontends.cli.experiments.executors import executor_option, jobs_option
 from outlast._internal.frontends.cli.options import (
@@ -40,31 +34,7 @@ from outlast._internal.frontends.cli.options import (
     profile_option,
     seed_option,
 )
-from outlast._internal.frontends.cli.output import asynchronous, warn
-from outlast._internal.frontends.cli.report_files import check_outputs
-from outlast._internal.results.history.review import ReviewItem
-from outlast._internal.results.report.review import print_review
-from outlast._internal.review.catalog import require_rules
-
-_FOR_A_REVIEW: Final = ("review_only", "ignore", "sarif_file", "cluster", "rto", "as_json")
-_NOT_FOR_A_REVIEW: Final = (
-    "html_file",
-    "junit_file",
-    "sets",
-    "profile",
-    "nodes",
-    "system",
-    "format_",
-    "translate",
-    "dry_run",
-    "in_place",
-    "compose",
-    "allow_network",
-    "kubernetes",
-    "allow",
-)
-"""The options that ``--review-only`` rejects. They request a report, another mode, or a change to the input."""
-
+from outlast._internal.frontends.cli.output import run_async, warn
 
 _PROGRAM: Final = "outlast.assessed_program"
 
@@ -145,7 +115,7 @@ def _is_program(words: Sequence[str], before: Mapping[str, object]) -> bool:
     click.option(
         "--dry-run",
         is_flag=True,
-        help="List the failures and their limits, and run none. With --compose, a copy is started for that.",
+        help="Print the plan, or refuse it as a run would. With --compose, a copy is started for that.",
     ),
     click.option(
         "--in-place",
@@ -238,8 +208,7 @@ def _is_program(words: Sequence[str], before: Mapping[str, object]) -> bool:
     seed_option(top=2**62),
     json_option,
 )
-@asynchronous
-async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
+def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     """Review your configuration, test its failures in a lab, and verify one fix for all findings.
 
     Pass your configuration files (any format that ``outlast import`` reads), a cluster file, a preset or an attached
@@ -249,76 +218,18 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     With a PROGRAM after --, the verdict is about that program instead. It runs unmodified through the failures that a
     client notices, on a preset or a cluster file. The default, managed, imitates Amazon RDS and Aurora.
     """
-    started_ns = now_ns()
-    if program := click.get_current_context().meta.get(_PROGRAM):
-        # Imported here, because it loads psycopg, which is slow.
-        from outlast._internal.frontends.cli.assess.program import assess_program
-
-        _check_reports(sources, options)
-        objectives = read_objectives(options.rto, options.rpo)
-        return await assess_program(sources, program, options, objectives, started_ns)
-    if options.setup or options.http:
-        key = "--setup" if options.setup else "--http"
-        raise ConfigError("requires a program", key=key, hint="add -- PROGRAM [ARGS…] at the end")
-    if not sources and not options.compose:
-        raise ConfigError(
-            "specify the cluster to assess: your configuration files, a cluster file, a preset or an attached cluster",
-            hint="for example: outlast assess patroni.yml haproxy.cfg, or outlast assess patroni",
-        )
-    objectives = read_objectives(options.rto, options.rpo)
-    if not options.in_place and (options.yes or options.resume):
-        raise ConfigError("requires --in-place", key="--yes" if options.yes else "--resume")
-    if options.allow_network and not options.compose:
-        raise ConfigError("requires --compose", key="--allow-network")
-    if options.allow and options.kubernetes is None:
-        hint = "for an attached cluster, pass it to outlast attach"
-        raise ConfigError("requires --kubernetes", key="--allow", hint=hint)
-    _check_reports(sources, options)
-    require_rules(options.ignore, "--ignore")
-    if options.sarif_file:
-        check_sarif_file(options.sarif_file, sources)
-        reports = [Path(file).resolve() for file in (options.html_file, options.junit_file) if file]
-        if Path(options.sarif_file).resolve() in reports:
-            raise ConfigError(
-                f"another report would overwrite {options.sarif_file}", key="--sarif", hint="use another name"
-            )
+    program = tuple(click.get_current_context().meta.get(_PROGRAM, ()))
+    check_combination(sources, program, options)
     if options.review_only:
-        return _review_only(sources, options)
-    if options.in_place or options.compose or options.kubernetes is not None:
-        # Imported here, because it loads psycopg, which is slow.
-        from outlast._internal.frontends.cli.assess.place import assess_at_place
+        with interruptible():
+            return _review_only(sources, options)
+    # Imported here, so that --review-only starts much faster.
+    from outlast._internal.frontends.cli.assess.running import arguments_of, run_assessment
 
-        return await assess_at_place(sources, options, objectives)
-    review = _first_review(sources, options)
-    from outlast._internal.frontends.cli.assess.labs import (
-        assess_in_labs,  # imported here, so that --review-only starts much faster
-    )
-
-    return await assess_in_labs(sources, options, objectives, review, started_ns)
-
-
-def _check_reports(sources: tuple[str, ...], options: AssessOptions) -> None:
-    check_outputs((*sources, *options.compose), options.html_file, options.junit_file)
-    is_plan = options.dry_run and not options.review_only
-    if is_plan and (options.html_file or options.junit_file or options.sarif_file):
-        raise ConfigError("writes no report", key="--dry-run", hint="omit --html, --junit and --sarif")
+    return run_async(run_assessment(arguments_of(sources, program, options), options))
 
 
 def _review_only(sources: tuple[str, ...], options: AssessOptions) -> int:
-    context = click.get_current_context()
-    for option in context.command.params:
-        is_given = context.get_parameter_source(option.name or "") is ParameterSource.COMMANDLINE
-        if not is_given or not option.expose_value or option.name in ("sources", *_FOR_A_REVIEW):
-            continue
-        if option.name in _NOT_FOR_A_REVIEW:
-            raise ConfigError(
-                "cannot be combined with --review-only", key=option.opts[0], hint="omit one of them"
-            )
-        warn(f"{option.opts[0]} has no effect with --review-only")
-    if options.sarif_file == STANDARD_STREAM and options.as_json:
-        raise ConfigError(
-            "--json and --sarif - would both write to standard output", hint="name a file for --sarif"
-        )
     review = required_review(sources, options.ignore, options.cluster, options.rto)
     if options.rto is not None and not review.has_manifests:
         warn("--rto has no effect with --review-only")
@@ -327,31 +238,6 @@ def _review_only(sources: tuple[str, ...], options: AssessOptions) -> int:
     if options.sarif_file != STANDARD_STREAM:
         show_review(review, as_json=options.as_json)
     return int(any(item.severity == "error" for item in review.items))
-
-
-def _first_review(sources: tuple[str, ...], options: AssessOptions) -> tuple[ReviewItem, ...] | None:
-    """Review the configuration files before any lab starts, and return the problems found.
-
-    The problems are also printed, except with ``--dry-run``. Return None if the sources do not describe a cluster
-    through configuration files or manifests.
-    """
-    if STANDARD_STREAM in (*sources, options.sarif_file):
-        raise ConfigError("- works only with --review-only", hint="use a file instead")
-    review = review_for_lab(
-        sources, options.ignore, options.cluster, translate=options.translate, rto_s=options.rto
-    )
-    if options.sarif_file:
-        write_sarif(
-            review or required_review(sources, options.ignore, options.cluster, options.rto),
-            options.sarif_file,
-        )
-    if review is None:
-        return None
-    if review.items and not options.dry_run:
-        print_review(ERR, review)
-    if review.has_manifests:
-        require_lab_for(sources, options.cluster)
-    return review.items
 
 
 COMMANDS: Final = (assess,)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from outlast._internal.assess.objectives import BUDGET_S
-from outlast._internal.frontends.cli.experiments.executors import LOCAL
+from outlast._internal.experiments.campaigns.executor_choice import LOCAL
 from outlast._internal.frontends.cli.options import RunOptions
 
 

@@ -11,10 +11,9 @@ from rich.console import Group
 from rich.live import Live
 from rich.table import Column, Table
 
-from outlast._internal.assess.assessor import Assessor
 from outlast._internal.assess.report.headline import early_verdict, print_early_verdict
+from outlast._internal.assess.runner import PlanRunner
 from outlast._internal.assess.status import TrialStatus
-from outlast._internal.experiments.campaigns.executor import Executor
 from outlast._internal.frontends.cli.console import ERR, OUT
 from outlast._internal.frontends.cli.output import MANNER
 from outlast._internal.lab.interfaces.wait import stop_polling
@@ -47,7 +46,7 @@ class AssessProgress:
             print_early_verdict(OUT, assessment)
 
     @contextlib.asynccontextmanager
-    async def table(self, assessor: Assessor, labs: Executor | None) -> AsyncIterator[None]:
+    async def table(self, runner: PlanRunner) -> AsyncIterator[None]:
         """On a terminal, show the table during a ``with`` block, and stop printing the progress messages."""
         if MANNER.quiet or MANNER.as_json or not ERR.is_interactive:
             yield
@@ -55,7 +54,7 @@ class AssessProgress:
 
         async def refresh(live: Live) -> None:
             while True:
-                live.update(drawn(assessor.headline(), assessor.statuses(labs), ERR.height), refresh=True)
+                live.update(drawn(runner.headline(), runner.statuses(), ERR.height), refresh=True)
                 await asyncio.sleep(_REFRESH_S)
 
         with Live(console=ERR, auto_refresh=False, transient=True, redirect_stdout=False) as live:

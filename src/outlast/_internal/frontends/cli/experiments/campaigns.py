@@ -25,6 +25,7 @@ from outlast._internal.drill.run.kept_lab import faults_of, reuse_obstacle
 from outlast._internal.experiments.campaigns.campaign import Campaign, Until
 from outlast._internal.experiments.campaigns.chaos import ALIASES, SCENARIOS
 from outlast._internal.experiments.campaigns.executor import Executor
+from outlast._internal.experiments.campaigns.executor_choice import LOCAL, executors
 from outlast._internal.experiments.campaigns.grid import CELLS_MAX, grid
 from outlast._internal.experiments.campaigns.metrics import serving_metrics
 from outlast._internal.experiments.campaigns.stored_plan import stored_plan
@@ -33,12 +34,7 @@ from outlast._internal.experiments.suites.suite import load_suite, suite_names
 from outlast._internal.frontends.cli.console import ERR, OUT, Reporter
 from outlast._internal.frontends.cli.differences import accept_option, require_acceptance
 from outlast._internal.frontends.cli.experiments import chaos, drills
-from outlast._internal.frontends.cli.experiments.executors import (
-    LOCAL,
-    executor_option,
-    executors,
-    jobs_option,
-)
+from outlast._internal.frontends.cli.experiments.executors import executor_option, jobs_option
 from outlast._internal.frontends.cli.failure import INTERRUPTED
 from outlast._internal.frontends.cli.options import (
     Duration,

@@ -21,6 +21,7 @@ from outlast._internal.drill.run.drill import run_drill
 from outlast._internal.drill.run.kept_lab import KEPT_LAB
 from outlast._internal.drill.run.manual_drill import BY_HAND, by_hand_drill
 from outlast._internal.drill.run.prepare import PlannedDrill, prepare_drill
+from outlast._internal.drill.run.program_overrides import HTTP_KEY, with_program
 from outlast._internal.drill.run.request import RunRequest
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.drill.workloads.programs import RunsProgram
@@ -36,11 +37,9 @@ from outlast._internal.frontends.cli.experiments.drill_options import (
     check_dry_run_options,
     read_foreign,
 )
-from outlast._internal.frontends.cli.experiments.program_overrides import with_program
 from outlast._internal.frontends.cli.experiments.verdict import show_run
 from outlast._internal.frontends.cli.lab import live_view
 from outlast._internal.frontends.cli.options import (
-    HTTP_KEY,
     OutputFile,
     RunOptions,
     as_it_is,

@@ -2,24 +2,9 @@
 
 from __future__ import annotations
 
-import contextlib
-import logging
-import re
-from collections.abc import AsyncIterator, Callable
-from functools import partial
-from pathlib import Path
-from typing import TYPE_CHECKING, Final
-
 import click
 
-from outlast._internal.base.errors import ConfigError
-from outlast._internal.base.extras import require
-
-if TYPE_CHECKING:
-    from outlast._internal.experiments.campaigns.executor import Executor
-
-LOCAL: Final = "local"
-_DASK_SCHEMES: Final = {"dask": "tcp", "dask+tls": "tls"}
+from outlast._internal.experiments.campaigns.executor_choice import LOCAL
 
 executor_option = click.option(
     "--executor",
@@ -32,34 +17,3 @@ jobs_option = click.option(
     type=click.IntRange(1, 1000),
     help="Number of parallel runs. Default: adjusted to this machine's load, or the capacity of the Dask workers.",
 )
-
-
-@contextlib.asynccontextmanager
-async def executors(where: str, jobs: int | None) -> AsyncIterator[Callable[[Path], Executor]]:
-    """Yield a function that creates an executor, given the directory in which to store the runs.
-
-    Raises ConfigError or UnavailableError.
-    """
-    if where == LOCAL:
-        # Imported here, so that a command that starts no runs (--review-only) does not load the executor.
-        from outlast._internal.experiments.campaigns.executor import LocalExecutor
-
-        yield partial(LocalExecutor, jobs)
-        return
-    scheme, _, address = where.partition("://")
-    if scheme not in _DASK_SCHEMES or not address:
-        raise ConfigError(
-            f"unknown executor {where!r}", key="--executor", hint="use local or dask://HOST:PORT"
-        )
-    if (port := re.search(r":([^]:/]*)/?$", address)) and not (
-        port[1].isdecimal() and 0 < int(port[1][:9]) < 65536
-    ):
-        raise ConfigError(f"{port[1]!r} is not a port number", key="--executor", hint="use dask://HOST:PORT")
-    require("dask")
-    from outlast._internal.experiments.campaigns.dask_executor import DaskExecutor, connected
-
-    # Silence Dask's logging, because Outlast reports a lost connection itself.
-    for logger in ("distributed", "distributed.client"):
-        logging.getLogger(logger).setLevel(logging.CRITICAL)
-    async with connected(f"{_DASK_SCHEMES[scheme]}://{address}") as (client, places):
-        yield partial(DaskExecutor, client, jobs or places)

@@ -18,10 +18,11 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.registry import default_system
 from outlast._internal.base.wording import plural
 from outlast._internal.drill.run.lookup import run_reference
+from outlast._internal.experiments.campaigns.executor_choice import executors
 from outlast._internal.experiments.campaigns.search import Explorer, FaultSpace, ScheduleSearch
 from outlast._internal.frontends.cli.console import OUT, Reporter
 from outlast._internal.frontends.cli.differences import accept_option, require_acceptance
-from outlast._internal.frontends.cli.experiments.executors import executor_option, executors, jobs_option
+from outlast._internal.frontends.cli.experiments.executors import executor_option, jobs_option
 from outlast._internal.frontends.cli.experiments.search_options import SearchOptions
 from outlast._internal.frontends.cli.failure import INTERRUPTED
 from outlast._internal.frontends.cli.options import (

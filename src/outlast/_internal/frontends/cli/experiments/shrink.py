@@ -20,14 +20,10 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.secrets import HIDDEN
 from outlast._internal.base.wording import plural
 from outlast._internal.drill.run.lookup import run_reference
+from outlast._internal.experiments.campaigns.executor_choice import LOCAL, executors
 from outlast._internal.experiments.campaigns.shrink import Repeats, Reproducer, Shrinker, Tally, suspects
 from outlast._internal.frontends.cli.console import Reporter
-from outlast._internal.frontends.cli.experiments.executors import (
-    LOCAL,
-    executor_option,
-    executors,
-    jobs_option,
-)
+from outlast._internal.frontends.cli.experiments.executors import executor_option, jobs_option
 from outlast._internal.frontends.cli.options import OutputFile, collect, json_option, seed_option
 from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
 from outlast._internal.frontends.cli.results.stored_runs import find_store

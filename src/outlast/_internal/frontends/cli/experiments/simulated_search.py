@@ -22,6 +22,7 @@ from outlast._internal.base.config.writing import written_drill
 from outlast._internal.base.errors import ConfigError, OutlastError
 from outlast._internal.base.registry import default_system
 from outlast._internal.base.wording import plural
+from outlast._internal.experiments.campaigns.executor_choice import LOCAL, executors
 from outlast._internal.experiments.simulated.batch import BATCH_JSON, RESULT_JSON, run_batch, simulation
 from outlast._internal.experiments.simulated.findings import HEADINGS, scenario_drill
 from outlast._internal.experiments.simulated.search import (
@@ -32,7 +33,6 @@ from outlast._internal.experiments.simulated.search import (
     Suspect,
 )
 from outlast._internal.frontends.cli.console import Reporter
-from outlast._internal.frontends.cli.experiments.executors import LOCAL, executors
 from outlast._internal.frontends.cli.experiments.search_options import SearchOptions
 from outlast._internal.frontends.cli.failure import INTERRUPTED, OUR_FAULT
 from outlast._internal.frontends.cli.output import EXIT_CODES, print_json, say, write_file

@@ -21,6 +21,7 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.secrets import secrets_in
 from outlast._internal.base.units import parse_duration_s
 from outlast._internal.experiments.campaigns.executor import together
+from outlast._internal.experiments.campaigns.executor_choice import LOCAL, executors
 from outlast._internal.experiments.campaigns.grid import grid
 from outlast._internal.experiments.campaigns.timings import Timing, knob_of, timings_within
 from outlast._internal.experiments.campaigns.tune import (
@@ -33,12 +34,7 @@ from outlast._internal.experiments.campaigns.tune import (
 )
 from outlast._internal.frontends.cli.console import Reporter
 from outlast._internal.frontends.cli.differences import accept_option, require_acceptance
-from outlast._internal.frontends.cli.experiments.executors import (
-    LOCAL,
-    executor_option,
-    executors,
-    jobs_option,
-)
+from outlast._internal.frontends.cli.experiments.executors import executor_option, jobs_option
 from outlast._internal.frontends.cli.options import (
     Duration,
     OutputFile,

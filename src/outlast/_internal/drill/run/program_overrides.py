@@ -5,12 +5,15 @@ from __future__ import annotations
 import json
 import shutil
 from collections.abc import Sequence
+from typing import Final
 
 from outlast._internal.base.config.loader import drill_document
 from outlast._internal.base.config.overrides import parse_override
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.drill.run.manual_drill import BY_HAND
-from outlast._internal.frontends.cli.options import HTTP_KEY
+
+HTTP_KEY: Final = "workload.command.http"
+"""The key of the drill setting that holds the list of ``--http`` URLs."""
 
 
 def with_program(

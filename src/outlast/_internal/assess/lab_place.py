@@ -1,0 +1,153 @@
+"""Outlast's own labs as the place of an assessment."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import shlex
+import tempfile
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import cached_property
+from pathlib import Path
+from typing import Final
+
+from outlast._internal.assess.local_labs import LocalLabs
+from outlast._internal.assess.place import (
+    AssessedPlace,
+    PlacedRun,
+)
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.drill.run.shared_lab import needs_first_primary
+from outlast._internal.experiments.campaigns.executor import Executor
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.hosts.state import new_run_folder
+from outlast._internal.lab.interfaces.assessment import AssessedProgram, FailureMode
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.assessment import (
+    UntestedItem,
+)
+
+OVERHEAD_S: Final = 12.0
+"""The typical seconds that a run takes besides its workload: startup, the final read and removing the lab."""
+
+
+class LabPlace(AssessedPlace):
+    """Runs each drill in a lab, on this machine or on a Dask cluster.
+
+    Args:
+        executor_for: Creates the executor, given the directory for the runs. A place without one can only plan.
+        store: The assessment's directory. By default, one is created when it is first needed.
+    """
+
+    tries_fixes = True
+    explores = True
+    has_labs = True
+
+    def __init__(
+        self, executor_for: Callable[[Path], Executor] | None = None, store: Path | None = None
+    ) -> None:
+        self.executor_for, self._store = executor_for, store
+        self._last_listed: tuple[ClusterSpec, Sequence[FailureMode]] | None = None
+        self._packed: dict[str, list[str]] = {}
+        self._archives = contextlib.ExitStack()
+
+    def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
+        """Return the system's own list. The last result is cached, because building the list is slow."""
+        if self._last_listed is None or self._last_listed[0] != spec:
+            self._last_listed = spec, system(spec.system).failures(spec)
+        return self._last_listed[1]
+
+    def overhead_s(self, spec: ClusterSpec) -> float:
+        return OVERHEAD_S + system(spec.system).extra_start_s
+
+    def replay(self, failure: str, seed: int, *, file: str, has_fix: bool) -> str:
+        return shlex.join(["outlast", "drill", file, "--seed", str(seed)]) if file else ""
+
+    @cached_property
+    def store(self) -> Path:
+        return self._store or new_run_folder("assess")
+
+    @cached_property
+    def executor(self) -> Executor:
+        assert self.executor_for is not None
+        return self.executor_for(self.store / "runs")
+
+    @cached_property
+    def simulator(self) -> Executor:
+        """The executor that runs batches of simulated scenarios."""
+        return self.executor
+
+    @property
+    def capacity(self) -> int:
+        return self.executor.places
+
+    async def run(self, run: PlacedRun) -> RunEnd:
+        labs, drill = self.executor, run.drill
+        settings = json.dumps(dict(run.settings), sort_keys=True)
+        if settings not in self._packed:
+            self._packed[settings] = self._packed_option(run.spec)
+        arguments = ["drill", run.file, "--seed", str(run.seed), *self._packed[settings]]
+        if isinstance(labs, LocalLabs):
+            if run.is_cpu_bound:
+                labs.protect(run.file)
+            if run.may_reuse_lab:
+                kind = (settings, drill.route, *drill.workload)
+                return await labs.run_sharing(arguments, kind, needs_first_primary(drill, run.spec))
+        return await labs.run(arguments)
+
+    def _packed_option(self, spec: ClusterSpec) -> list[str]:
+        """Return the ``--packed`` arguments that pass an archive of the user's files to a run, on any machine.
+
+        Return [] if the cluster needs no such files. Raises ConfigError.
+        """
+        content = system(spec.system).packed_files(spec)
+        if not content:
+            return []
+        # The archive contains passwords, so use an unnamed file, which not even SIGKILL can leave behind.
+        file = self._archives.enter_context(tempfile.TemporaryFile())  # noqa: SIM115
+        file.write(content)
+        file.flush()
+        return ["--packed", f"/proc/{os.getpid()}/fd/{file.fileno()}"]
+
+    def phase(self, drill_file: str) -> str:
+        phase = self.executor.phase(drill_file) if isinstance(self.executor, LocalLabs) else None
+        return phase or super().phase(drill_file)
+
+    async def leave(self) -> None:
+        """Delete the copies of the user's files."""
+        self._archives.close()
+
+
+class ProgramLabs(LabPlace):
+    """Runs the user's program through the failures that a client notices."""
+
+    tries_fixes = False
+    explores = False
+
+    def __init__(self, program: AssessedProgram) -> None:
+        super().__init__()
+        self._program = program
+
+    def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
+        return [failure.mode for failure in self._program.failures]
+
+    def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
+        return self._program.untested
+
+    async def run(self, run: PlacedRun) -> RunEnd:
+        """Run a drill in a new lab, because the program may leave anything behind in one."""
+        return await super().run(replace(run, may_reuse_lab=False, is_cpu_bound=False))
+
+
+def on_free_ports(spec: ClusterSpec) -> ClusterSpec:
+    """Return the spec without any fixed port numbers, because labs that run concurrently cannot share a port."""
+    return replace(
+        spec,
+        nodes=tuple(replace(node, port=None) for node in spec.nodes),
+        dcs=tuple(replace(member, port=None) for member in spec.dcs),
+        services=tuple(replace(service, port=None) for service in spec.services),
+        ports={},
+        ports_if_free=(),
+    )

@@ -1,0 +1,42 @@
+"""Describes a plan for the user, as ``--dry-run`` and ``outlast.assess(dry_run=True)`` return it."""
+
+from __future__ import annotations
+
+from outlast._internal.assess.plan import Plan
+from outlast._internal.assess.verdict import obstacles_to_pass
+from outlast._internal.results.history.assessment import (
+    DOWNTIME_SUFFIX,
+)
+from outlast._internal.results.history.assessment_plan import AssessmentPlan, PlannedFailure
+
+
+def outline_of(plan: Plan) -> AssessmentPlan:
+    """Return what a plan would test, and what it would not. Raises ConfigError if nothing is left to test."""
+    request, accepted, estimates = plan.request, plan.selection.accepted, plan.estimates()
+    failures = (
+        PlannedFailure(
+            name=experiment.drill.name,
+            title=experiment.title,
+            limit_s=experiment.recovery_limit_s,
+            after_healing=experiment.after_healing_s is not None,
+            expected_s=round(estimates.of(experiment)),
+            accepted=experiment.drill.name in accepted,
+            downtime_accepted=experiment.drill.name + DOWNTIME_SUFFIX in accepted,
+            remaining_risk=experiment.failure.unavoidable,
+        )
+        for experiment in plan.experiments
+    )
+    outline = AssessmentPlan(
+        cluster=plan.described_cluster(),
+        objectives=request.objectives,
+        failures=tuple(failures),
+        not_tested=(*plan.refused, *plan.excluded_items(shortening=False), *plan.untestable),
+        place=plan.place.title,
+        excluded=tuple(plan.excluded_items(shortening=True)),
+        caveat=request.start.download,
+        differences=plan.differences,
+        warnings=request.warnings,
+        obstacles=obstacles_to_pass(plan),
+        start_error=request.start.error,
+    )
+    return plan.place.remaining(outline)

@@ -1,0 +1,127 @@
+"""What the user asked an assessment to do."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from outlast._internal.base.lab_differences import ACCEPT_ON, ACCEPT_OPTION
+from outlast._internal.base.secrets import redacted_command
+from outlast._internal.experiments.campaigns.executor_choice import LOCAL
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AssessArguments:
+    """The arguments of ``outlast assess`` or ``outlast.assess``. The fields are named after the command's options.
+
+    Attributes:
+        program: The command line after ``--``.
+        rto: The longest acceptable downtime, in seconds.
+        budget: The time limit in seconds, or None if the user has set none.
+    """
+
+    sources: tuple[str, ...]
+    seed: int
+    program: tuple[str, ...] = ()
+    setup: tuple[str, ...] = ()
+    http: tuple[str, ...] = ()
+    rto: float | None = None
+    rpo: str | None = None
+    budget: float | None = None
+    only: tuple[str, ...] = ()
+    accept: tuple[str, ...] = ()
+    skip: tuple[str, ...] = ()
+    ignore: tuple[str, ...] = ()
+    no_simulate: bool = False
+    dry_run: bool = False
+    cluster: str | None = None
+    translate: bool = False
+    system: str | None = None
+    nodes: int | None = None
+    format_: str | None = None
+    profile: str | None = None
+    sets: tuple[str, ...] = ()
+    accept_differences: bool = False
+    executor: str = LOCAL
+    jobs: int | None = None
+    in_place: bool = False
+    resume: bool = False
+    compose: tuple[str, ...] = ()
+    allow_network: bool = False
+    kubernetes: str | None = None
+    allow: tuple[str, ...] = ()
+
+    @property
+    def is_in_labs(self) -> bool:
+        return not (self.in_place or self.compose or self.kubernetes is not None)
+
+    def overrides(self) -> tuple[str, ...]:
+        """Return the settings of a lab's cluster, as KEY=VALUE."""
+        overrides = list(self.sets)
+        if self.accept_differences:
+            overrides.append(ACCEPT_ON)
+        if self.profile:
+            overrides.append(f"profile={self.profile}")
+        return tuple(overrides)
+
+    def base_command(self) -> list[str]:
+        """Return the command that assesses the same cluster with the same objectives.
+
+        It lacks ``--yes``, so that a repeat asks again.
+        """
+        options = _words(
+            {
+                "--in-place": self.in_place,
+                "--kubernetes": self.kubernetes,
+                "--compose": self.compose,
+                "--cluster": self.cluster,
+                "--setup": self.setup,
+                "--http": self.http,
+                "--rto": _duration(self.rto),
+                "--rpo": self.rpo,
+                "--nodes": self.nodes,
+                "--format": self.format_,
+                "--ignore": ",".join(self.ignore),
+                "--translate": self.translate,
+                "--system": self.system,
+                "--profile": self.profile,
+                "--set": self.sets,
+                "--allow-network": self.allow_network,
+                "--allow": self.allow,
+                ACCEPT_OPTION: self.accept_differences,
+            }
+        )
+        return ["outlast", "assess", *self.sources, *options]
+
+    def replay(self) -> str:
+        """Return the command line that repeats the assessment, without any secrets."""
+        options = _words(
+            {
+                "--budget": _duration(self.budget),
+                "--only": ",".join(self.only),
+                "--accept": ",".join(self.accept),
+                "--skip": self.skip,
+                "--no-simulate": self.no_simulate,
+                "--seed": str(self.seed),
+            }
+        )
+        program = ["--", *self.program] if self.program else []
+        return redacted_command([*self.base_command(), *options, *program])
+
+
+def _duration(seconds: float | None) -> str:
+    return f"{seconds:g}s" if seconds else ""
+
+
+def _words(options: Mapping[str, object]) -> list[str]:
+    """Return the command-line arguments for the options that are set. A tuple repeats its option."""
+    words: list[str] = []
+    for option, value in options.items():
+        if value is True:
+            words.append(option)
+        elif isinstance(value, tuple):
+            for text in value:
+                words += [option, text]
+        elif value:
+            words += [option, str(value)]
+    return words

@@ -1,0 +1,58 @@
+"""Finds the cluster in an assessment's sources, reviews it, and describes its lab."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from outlast._internal.assess.planning.arguments import AssessArguments
+from outlast._internal.assess.planning.listener import AssessmentListener
+from outlast._internal.assess.sources.assessed import read_assessed
+from outlast._internal.assess.sources.own_files import own_files, require_lab_for, review_for_lab
+from outlast._internal.base.interrupts import interruptible
+from outlast._internal.places.as_written.section import SYSTEM, facts_of
+from outlast._internal.results.history.review import ReviewItem
+from outlast._internal.review.next_steps import instead_of_translating, naming_next_steps
+from outlast._internal.translate.assessed_cluster import AssessedCluster
+from outlast._internal.translate.evidence import ImportOptions
+
+
+async def read_cluster(
+    arguments: AssessArguments, listener: AssessmentListener
+) -> tuple[AssessedCluster, tuple[ReviewItem, ...] | None]:
+    """Return the cluster for the labs, and its review. Raises OutlastError.
+
+    The review is None unless the sources are the programs' own files. Those that a cluster file lists are reviewed
+    with the plan.
+    """
+    sources = arguments.sources
+    with interruptible():
+        found = own_files(sources)
+        review = review_for_lab(
+            found, arguments.ignore, arguments.cluster, translate=arguments.translate, rto_s=arguments.rto
+        )
+    listener.show_review(review)
+    if found and review and review.has_manifests:
+        require_lab_for(found, arguments.cluster)
+    options = ImportOptions(arguments.system, arguments.nodes, arguments.cluster, arguments.overrides())
+    with naming_next_steps(sources, is_translating=True):
+        subject = await read_assessed(
+            sources,
+            options,
+            format_=arguments.format_,
+            translate=arguments.translate,
+            ignore=arguments.ignore,
+            found=found,
+        )
+    ignored: Sequence[str] = ()
+    if subject.spec.system == SYSTEM:
+        ignored = facts_of(subject.spec).get("ignore", ())
+    else:
+        if not arguments.translate and (advice := instead_of_translating(sources)):
+            listener.warn(advice)
+        if arguments.ignore and review is None:
+            listener.warn(
+                "--ignore has no effect on the assessment, because these sources have no cluster to review"
+            )
+    if review is None:
+        return subject, None
+    return subject, tuple(item for item in review.items if item.rule not in ignored)

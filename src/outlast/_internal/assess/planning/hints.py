@@ -1,0 +1,40 @@
+"""Decides whether a hint may recommend an ``outlast assess`` command."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from outlast._internal.assess.compose.early_refusal import require_manager, seems_isolable
+from outlast._internal.assess.plan import spec_to_run
+from outlast._internal.assess.sources.assessed import assessed_files
+from outlast._internal.assess.sources.own_files import own_files
+from outlast._internal.base.errors import OutlastError
+from outlast._internal.base.extras import MissingExtraError
+from outlast._internal.lab.clusters.lifecycle import check_spec
+from outlast._internal.translate.evidence import ImportOptions
+
+
+def is_workable(
+    sources: Sequence[str],
+    *,
+    compose: Sequence[str] = (),
+    cluster: str | None = None,
+    translate: bool = False,
+) -> bool:
+    """Return whether the planner accepts these files, without starting, fetching or contacting anything.
+
+    A program that this machine lacks is no obstacle, because the command says how to install it.
+    """
+    try:
+        if compose:
+            require_manager(compose)
+            return seems_isolable(compose)
+        subject = assessed_files(
+            sources, own_files(sources), ImportOptions(cluster=cluster), translate=translate
+        )
+        check_spec(spec_to_run(subject.spec))
+    except MissingExtraError:
+        return True
+    except OutlastError:
+        return False
+    return True

@@ -1,0 +1,164 @@
+"""The one way from an assessment's arguments to its plan."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import shutil
+from collections.abc import AsyncIterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from outlast._internal.assess.attached.place import AttachedPlace, PlaceRequest
+from outlast._internal.assess.lab_place import LabPlace, ProgramLabs
+from outlast._internal.assess.local_labs import local_labs
+from outlast._internal.assess.objectives import BUDGET_S, read_objectives
+from outlast._internal.assess.outline import outline_of
+from outlast._internal.assess.place import (
+    AssessedPlace,
+)
+from outlast._internal.assess.plan import Plan, plan_of, spec_to_run
+from outlast._internal.assess.planning.arguments import AssessArguments
+from outlast._internal.assess.planning.files import read_cluster
+from outlast._internal.assess.planning.listener import AssessmentListener
+from outlast._internal.assess.planning.program import read_program
+from outlast._internal.assess.planning.start import forecast_start
+from outlast._internal.assess.request import AssessmentRequest
+from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.experiments.campaigns.executor_choice import LOCAL, executors, scheduler_address
+from outlast._internal.lab.clusters.lifecycle import check_spec
+from outlast._internal.lab.hosts.state import new_run_folder
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.results.history.assessment_store import FILE
+from outlast._internal.translate.assessed_cluster import AssessedCluster
+
+
+class Planner:
+    """Plans an assessment. A dry run and a real run take the same steps, so they refuse the same input.
+
+    The constructor raises ConfigError for invalid objectives or an invalid selection.
+    """
+
+    def __init__(self, arguments: AssessArguments, listener: AssessmentListener) -> None:
+        self._arguments, self._listener = arguments, listener
+        self._objectives = read_objectives(arguments.rto, arguments.rpo)
+        self._selection = FailureSelection(
+            only=arguments.only, accepted=arguments.accept, skipped=arguments.skip
+        )
+        self._opened = contextlib.AsyncExitStack()
+
+    @contextlib.asynccontextmanager
+    async def planned(self) -> AsyncIterator[Plan]:
+        """Yield the plan. Unless this is a dry run, its place is ready until the block ends. Raises OutlastError."""
+        async with self._opened:
+            yield await (self._in_labs() if self._arguments.is_in_labs else self._on_users_cluster())
+
+    def _request(self, subject: AssessedCluster, place: AssessedPlace) -> AssessmentRequest:
+        """Return a request whose budget starts now."""
+        arguments = self._arguments
+        return AssessmentRequest(
+            spec=subject.spec,
+            seed=arguments.seed,
+            replay=arguments.replay(),
+            objectives=self._objectives,
+            budget_s=arguments.budget or (BUDGET_S if place.has_labs else math.inf),
+            may_run_over=arguments.budget is None,
+            simulate=not arguments.no_simulate,
+            sources=subject.sources,
+            warnings=subject.warnings,
+            changes=subject.changes,
+            selection=self._selection,
+            on_verdict=self._listener.show_verdict,
+            place=place,
+        )
+
+    async def _in_labs(self) -> Plan:
+        arguments, started_ns = self._arguments, now_ns()
+        place: LabPlace
+        if arguments.program:
+            subject, program = read_program(arguments)
+            place = ProgramLabs(program)
+            request = replace(self._request(subject, place), review=(), program=program)
+        else:
+            subject, review = await read_cluster(arguments, self._listener)
+            place = LabPlace()
+            request = replace(self._request(subject, place), review=review)
+        spec = spec_to_run(subject.spec)
+        check_spec(spec)
+        self._check_names(place.failures(spec))
+        if arguments.executor == LOCAL:
+            before_ns = now_ns()
+            start = await forecast_start(spec, self._listener.progress, dry_run=arguments.dry_run)
+            started_ns += now_ns() - before_ns  # downloads do not count towards the budget
+            request = replace(request, start=start)
+            executor = local_labs(spec, arguments.jobs)
+        else:
+            scheduler_address(arguments.executor)
+            executor = executors(arguments.executor, arguments.jobs)
+        if not arguments.dry_run:
+            place.executor_for = await self._opened.enter_async_context(executor)
+        return plan_of(replace(request, started_ns=started_ns))
+
+    def _check_names(self, failures: Sequence[FailureMode]) -> None:
+        """Check the names of failures early, so that the user learns of a typo before a download."""
+        self._selection.check_names(failures)
+        for name in sorted(set(self._selection.skipped) - {failure.drill.name for failure in failures}):
+            self._listener.warn(f"--skip {name} names none of this cluster's standard failures")
+
+    async def _on_users_cluster(self) -> Plan:
+        """Plan for the user's running cluster, or for a scratch copy that the user's own tools build."""
+        arguments, store = self._arguments, new_run_folder("assess")
+        self._opened.callback(_remove_if_unused, store)
+        wanted = PlaceRequest(
+            store=store,
+            command=arguments.base_command(),
+            progress=self._listener.progress,
+            rto_s=arguments.rto,
+            only=arguments.only,
+            ignore=arguments.ignore,
+            dry_run=arguments.dry_run,
+            accept_differences=arguments.accept_differences,
+            allow_network=arguments.allow_network,
+            settings=arguments.sets,
+        )
+        place = await self._opened.enter_async_context(_attached_place(arguments, wanted))
+        subject = place.subject
+        plan = plan_of(self._request(subject, place))
+        if arguments.dry_run:
+            return plan
+        if arguments.in_place and not await self._listener.confirm(outline_of(plan), place.lab):
+            raise UnavailableError(f"you did not confirm the plan, so {place.lab} was not touched")
+        await place.start()
+        request = self._request(place.subject, place)
+        # Starting a copy can reveal more about how it differs from the user's files.
+        return replace(plan, request=request) if place.subject is subject else plan_of(request)
+
+
+def _attached_place(
+    arguments: AssessArguments, wanted: PlaceRequest
+) -> contextlib.AbstractAsyncContextManager[AttachedPlace]:
+    if arguments.in_place:
+        # Each mode's modules are imported only when needed, because they are slow to load.
+        from outlast._internal.assess.attached.in_place import in_place
+
+        return in_place(arguments.sources[0], wanted, resume=arguments.resume)
+    if arguments.kubernetes is not None:
+        from outlast._internal.assess.kubernetes.manifest import UserManifest
+        from outlast._internal.assess.kubernetes.scratch_place import scratch_place
+
+        return scratch_place(
+            UserManifest.read(arguments.sources, arguments.cluster),
+            arguments.kubernetes,
+            arguments.allow,
+            wanted,
+        )
+    from outlast._internal.assess.compose.place import compose_place
+
+    return compose_place([Path(file) for file in arguments.compose], wanted)
+
+
+def _remove_if_unused(store: Path) -> None:
+    if not (store / FILE).exists():
+        shutil.rmtree(store, ignore_errors=True)

@@ -1,0 +1,58 @@
+"""Finds out whether a cluster can start on this machine, before any lab does."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Final
+
+from outlast._internal.assess.patch_writer import CORRECTIONS
+from outlast._internal.assess.request import StartForecast
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.lab.clusters.lifecycle import provide_programs
+from outlast._internal.lab.clusters.lookup import lab_folder
+from outlast._internal.lab.interfaces.builds import build_folders
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.postgres.builds.fetch_consent import until_fetch
+
+_DOWNLOAD: Final = (
+    "The run first downloads programs that this machine lacks, so they have not checked your files yet."
+)
+
+
+async def forecast_start(
+    spec: ClusterSpec, progress: Callable[[str], None], *, dry_run: bool
+) -> StartForecast:
+    """Provide a cluster's programs, and let them check it. A dry run downloads nothing.
+
+    Raises:
+        ConfigError, UnavailableError: The cluster is sure not to start, even with the review's corrections.
+    """
+    build_folders(spec)  # raises for a --bin that does not exist
+    forecast = StartForecast(download=_DOWNLOAD)
+    with until_fetch() if dry_run else contextlib.nullcontext():
+        prepared = await provide_programs(spec, lab_folder("assess"), progress)
+        forecast = StartForecast(differences=prepared.differences)
+    try:
+        await system(spec.system).check_startable(spec)
+    except ConfigError as error:
+        if not await _starts_once_corrected(spec):
+            raise
+        return replace(forecast, error=error.message)
+    return forecast
+
+
+async def _starts_once_corrected(spec: ClusterSpec) -> bool:
+    kind = system(spec.system)
+    if not any(item.severity == "error" for item in kind.review_files(spec) or ()):
+        return False
+    try:
+        corrected = kind.remedied_spec(spec, CORRECTIONS)
+        if corrected is None:
+            return False
+        await kind.check_startable(corrected)
+    except (ConfigError, UnavailableError):
+        return False
+    return True

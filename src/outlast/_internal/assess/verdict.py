@@ -1,0 +1,113 @@
+"""Decides an assessment's verdict, from its plan and its runs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Literal
+
+from outlast._internal.assess.cases import (
+    FailureCase,
+)
+from outlast._internal.assess.fix import failing, listed
+from outlast._internal.assess.plan import Plan
+from outlast._internal.assess.result import differences_of
+from outlast._internal.base.lab_differences import (
+    ACCEPT_OPTION,
+    SIMULATED_OPERATOR,
+    LabDifference,
+    decisive_summary,
+)
+from outlast._internal.base.wording import joined, plural
+from outlast._internal.postgres.endpoint import endpoint_of
+from outlast._internal.results.report.review import counted
+
+VerdictValue = Literal["pass", "fail", "unknown"]
+
+
+@dataclass(frozen=True, slots=True)
+class AssessmentVerdict:
+    """A verdict and its reasons.
+
+    Attributes:
+        selected: The verdict on the failures that ran, or None if none was left out.
+        reasons: Why the verdict is not ``pass``.
+    """
+
+    value: VerdictValue
+    selected: VerdictValue | None
+    reasons: tuple[str, ...]
+
+
+def judge(plan: Plan, cases: Sequence[FailureCase], *, cut_short: str = "") -> AssessmentVerdict:
+    """Return the verdict. It is ``pass`` only if there is no reason for another.
+
+    Args:
+        cut_short: Why the assessment did not end normally, or "".
+    """
+    runs = [run for case in listed(cases) for run in case.first.outcomes]
+    faults = [*_errors_in_files(plan), *_missed_objectives(cases)]
+    doubts = [*_doubts_about_lab(plan, differences_of(plan.differences, runs)), *_open_failures(cases)]
+    if cut_short:
+        doubts.insert(0, cut_short)
+    omissions = list(_omissions(plan))
+    return AssessmentVerdict(
+        value=_value(is_faulty=bool(faults), is_doubtful=bool(doubts or omissions)),
+        selected=_value(is_faulty=bool(faults), is_doubtful=bool(doubts)) if omissions else None,
+        reasons=tuple(faults or doubts or omissions),
+    )
+
+
+def obstacles_to_pass(plan: Plan) -> tuple[str, ...]:
+    """Return the reasons against a pass that are known before any run."""
+    return (*_errors_in_files(plan), *_doubts_about_lab(plan, plan.differences), *_omissions(plan))
+
+
+def verdict_of(cases: Sequence[FailureCase], *, is_partial: bool) -> VerdictValue:
+    """Return the verdict of the runs alone. With ``is_partial``, it cannot be ``pass``."""
+    return _value(
+        is_faulty=any(_missed_objectives(cases)), is_doubtful=is_partial or any(_open_failures(cases))
+    )
+
+
+def _value(*, is_faulty: bool, is_doubtful: bool) -> VerdictValue:
+    if is_faulty:
+        return "fail"
+    return "unknown" if is_doubtful else "pass"
+
+
+def _errors_in_files(plan: Plan) -> Iterator[str]:
+    if plan.has_review_errors:
+        yield f"the review found {counted(plan.review, 'error')} in your files"
+
+
+def _missed_objectives(cases: Sequence[FailureCase]) -> Iterator[str]:
+    if names := [case.experiment.drill.name for case in cases if failing([case])]:
+        yield f"{joined(names)} missed your objectives"
+
+
+def _open_failures(cases: Sequence[FailureCase]) -> Iterator[str]:
+    standard = listed(cases)
+    if not any(run.is_evidence for case in standard for run in case.first.outcomes):
+        yield "no failure was tested on a real cluster"
+    elif unsettled := sum(not case.is_settled for case in standard):
+        yield f"{unsettled} of {plural(len(standard), 'failure')} had no conclusive run"
+
+
+def _doubts_about_lab(plan: Plan, differences: Sequence[LabDifference]) -> Iterator[str]:
+    if endpoint_of(plan.spec) and not plan.request.program:
+        yield "this cluster only imitates a managed database; to assess a program on it, add -- PROGRAM [ARGS…]"
+    if not plan.spec.accept_differences:
+        if summary := decisive_summary(differences):
+            yield f"{summary}; {ACCEPT_OPTION} accepts that"
+        if SIMULATED_OPERATOR in plan.assumed:
+            yield f"this cluster has no automatic failover, so an operator is simulated; {ACCEPT_OPTION} accepts that"
+    if plan.refused:
+        yield f"{plural(len(plan.refused), 'failure')} cannot be tested here"
+
+
+def _omissions(plan: Plan) -> Iterator[str]:
+    if plan.not_selected:
+        yield f"--only leaves out {plural(len(plan.not_selected), 'failure')}"
+    if excluded := plan.excluded_items(shortening=True):
+        yield f"the list lacks {plural(len(excluded), 'excluded failure')}"
