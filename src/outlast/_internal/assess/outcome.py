@@ -234,12 +234,14 @@ def _is_plain_loss(checks: list[Document], report: Document) -> bool:
 def _without_report(end: RunEnd, seed: int) -> RunOutcome:
     error = end.document["error"]
     message, hint = error["message"], error.get("hint")
+    is_cluster_error = error.get("kind") == "cluster"
+    is_rejected = is_cluster_error and bool(error.get("file"))  # see RejectedFilesError
     return RunOutcome(
         seed=seed,
         gap=_in_one_line(message),
         error=f"{message}\n{hint}" if hint else message,
-        is_refused=end.code == REFUSED,
-        is_cluster_error=error.get("kind") == "cluster",
+        is_refused=end.code == REFUSED or is_rejected,
+        is_cluster_error=is_cluster_error,
     )
 
 

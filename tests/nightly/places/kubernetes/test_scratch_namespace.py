@@ -119,6 +119,6 @@ def test_the_operators_configuration_is_listed_and_its_secret_wins(assess, creat
     secret = resource("v1", "Secret", "cnpg", stringData={"INCLUDE_PLUGINS": "archiver, mirror"})
     created("/api/v1/namespaces/default/secrets", secret)
     deploy_operator(created, args=["--config-map-name=cnpg", "--secret-name", "cnpg"])
-    printed = " ".join(assess("--dry-run").err.split())
+    printed = " ".join(assess("--dry-run").out.split())
     assert "INCLUDE_PLUGINS of the operator default/cnpg: the copy disables archiver, mirror" in printed
     assert "STANDBY_TCP_USER_TIMEOUT of the operator" in printed
