@@ -155,3 +155,9 @@ def test_every_report_prints_the_dry_run_once_and_above_the_patch():
         assert report.index("docker inspect") < report.index("--dry-run up") < report.index("git apply")
     for report in full_reports:
         assert report.index("git apply") < report.index("--force-recreate")
+
+
+def test_the_summary_cuts_no_cause_short_and_offers_the_fix_before_accept():
+    words = " ".join(summary(long_list(3)).split())
+    assert "…" not in words
+    assert words.index("git apply") < words.index("even if they lose data")

@@ -178,3 +178,10 @@ def test_what_cannot_be_honoured_is_refused_before_anything_starts(
     done = outlast_in_process("assess", *words.split())
     assert (done.code, message in done.err) == (64, True), done.err
     assert [*runs_folder().iterdir()] == []
+
+
+async def test_a_start_that_the_files_rule_out_is_not_tried_again(assess):
+    error = {"kind": "cluster", "message": "haproxy rejects its file", "file": "prod"}
+    labs = ScriptedLabs(lambda *_: RunEnd(1, {"error": error}))
+    result = await assess(labs)
+    assert (result.verdict, len(labs.runs)) == ("unknown", 1)
