@@ -36,19 +36,16 @@ OVERHEAD_S: Final = 12.0
 class LabPlace(AssessedPlace):
     """Runs each drill in a lab, on this machine or on a Dask cluster.
 
-    Args:
-        executor_for: Creates the executor, given the directory for the runs. A place without one can only plan.
-        store: The assessment's directory. By default, one is created when it is first needed.
+    Attributes:
+        executor_for: Creates the executor, given the directory for the runs. Until it is set, the place can only plan.
     """
 
     tries_fixes = True
     explores = True
     has_labs = True
 
-    def __init__(
-        self, executor_for: Callable[[Path], Executor] | None = None, store: Path | None = None
-    ) -> None:
-        self.executor_for, self._store = executor_for, store
+    def __init__(self) -> None:
+        self.executor_for: Callable[[Path], Executor] | None = None
         self._last_listed: tuple[ClusterSpec, Sequence[FailureMode]] | None = None
         self._packed: dict[str, list[str]] = {}
         self._archives = contextlib.ExitStack()
@@ -67,7 +64,7 @@ class LabPlace(AssessedPlace):
 
     @cached_property
     def store(self) -> Path:
-        return self._store or new_run_folder("assess")
+        return new_run_folder("assess")
 
     @cached_property
     def executor(self) -> Executor:
@@ -139,6 +136,10 @@ class ProgramLabs(LabPlace):
     async def run(self, run: PlacedRun) -> RunEnd:
         """Run a drill in a new lab, because the program may leave anything behind in one."""
         return await super().run(replace(run, may_reuse_lab=False, is_cpu_bound=False))
+
+
+def labs_for(program: AssessedProgram | None) -> LabPlace:
+    return ProgramLabs(program) if program else LabPlace()
 
 
 def on_free_ports(spec: ClusterSpec) -> ClusterSpec:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from outlast._internal.assess.budget import WIND_DOWN_S
 from outlast._internal.assess.experiment import Experiment, experiment_of
-from outlast._internal.assess.lab_place import LabPlace, on_free_ports
+from outlast._internal.assess.lab_place import labs_for, on_free_ports
 from outlast._internal.assess.place import (
     AssessedPlace,
     ExcludedFailure,
@@ -114,7 +114,7 @@ def plan_of(request: AssessmentRequest) -> Plan:
         UnavailableError: None of the cluster's failures can run.
         ConfigError: The selection cannot be honoured, or the budget is too short for the first failure.
     """
-    spec, place = spec_to_run(request.spec), request.place or LabPlace()
+    spec, place = spec_to_run(request.spec), request.place or labs_for(request.program)
     failures = place.runnable_failures(spec)
     excluded = [failure for failure in place.failures(spec) if isinstance(failure, ExcludedFailure)]
     selection = _without_excluded(request.selection, excluded)

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-from outlast._internal.assess.lab_place import LabPlace, ProgramLabs
+from outlast._internal.assess.lab_place import labs_for
 from outlast._internal.assess.outline import outline_of
 from outlast._internal.assess.plan import plan_of, spec_to_run
 from outlast._internal.assess.planning.start import forecast_start
@@ -34,7 +34,7 @@ class Assessor:
     """Runs one assessment. The constructor only plans, and raises ConfigError or UnavailableError."""
 
     def __init__(self, request: AssessmentRequest, progress: Callable[[str], None]) -> None:
-        self._labs = ProgramLabs(request.program) if request.program else LabPlace()
+        self._labs = labs_for(request.program)
         if request.place is None:
             check_spec(spec_to_run(request.spec))
         self._plan = plan_of(replace(request, place=request.place or self._labs))

@@ -11,7 +11,6 @@ import pytest
 from scripted_labs import ScriptedLabs
 
 from outlast._internal.assess import budget
-from outlast._internal.assess.lab_place import LabPlace
 from outlast._internal.assess.objectives import read_objectives
 from outlast._internal.assess.plan import plan_of
 from outlast._internal.assess.request import AssessmentRequest
@@ -82,7 +81,8 @@ def assess(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Awa
             started_ns=0,
         )
         (store := tmp_path / "store").mkdir()
-        plan = plan_of(replace(request, place=LabPlace(lambda _runs: labs, store), **changes))
+        plan = plan_of(replace(request, **changes))
+        plan.place.store, plan.place.executor = store, labs
         return await PlanRunner(plan, progress).run()
 
     return run

@@ -9,6 +9,7 @@ from scripted_labs import Happening, ScriptedLabs, report_of
 
 from outlast._internal.assess.report import html, junit
 from outlast._internal.assess.report.terminal import print_assessment_summary
+from outlast._internal.assess.request import StartForecast
 from outlast._internal.base.config import load_cluster
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.assessment import Remedy
@@ -120,6 +121,31 @@ async def test_the_corrections_get_a_round_before_a_remedy_that_erases_data(
     error = ReviewItem(file="db1.yml", line=5, severity="error", summary="pg_hba rejects the login")
     result = await assess(ScriptedLabs(script), review=(error,))
     assert result.recommendation.settings == ({} if corrections_help else erase.settings)
+
+
+async def test_files_that_cannot_start_get_labs_only_once_they_are_corrected(assess, monkeypatch):
+    corrected = load_cluster("patroni", ["profile=fast", "sync=off", "ports={}", "patroni.retry_timeout=4"])
+    monkeypatch.setattr(type(system("patroni")), "remedied_spec", lambda *_: corrected)
+    monkeypatch.setattr(type(system("patroni")), "review_files", lambda *_: ())
+    error = ReviewItem(file="db1.yml", line=5, severity="error", summary="etcd has another port")
+    labs = ScriptedLabs(lambda *_: Happening())
+    result = await assess(labs, review=(error,), start=StartForecast(error="Patroni cannot reach etcd"))
+    assert (result.verdict, result.tested, result.recommendation.verified, len(labs.runs)) == (
+        "fail",
+        (),
+        True,
+        3,
+    )
+    assert "The cluster does not start. Patroni cannot reach etcd" in result.warnings
+
+
+async def test_the_released_assessor_plans_and_runs(assess, tmp_path):
+    from outlast.experiments.assess.assessor import AssessmentRequest, Assessor
+
+    request = AssessmentRequest(spec=load_cluster("patroni", ["profile=fast"]), seed=1, replay="")
+    assessor = Assessor(request, print)
+    result = await assessor.run(tmp_path, ScriptedLabs(lambda *_: Happening()), None)
+    assert (len(assessor.plan().failures), result.verdict, result.store) == (3, "pass", str(tmp_path))
 
 
 async def test_a_setting_is_not_credited_with_a_finding_whose_cause_it_does_not_address(assess, monkeypatch):

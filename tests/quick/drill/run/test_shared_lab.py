@@ -7,7 +7,6 @@ import pytest
 from scripted_labs import Happening, report_of
 
 from outlast._internal.assess.drill_files import DrillFiles
-from outlast._internal.assess.lab_place import LabPlace
 from outlast._internal.assess.local_labs import LocalLabs
 from outlast._internal.assess.plan import plan_of
 from outlast._internal.assess.request import AssessmentRequest
@@ -119,8 +118,9 @@ async def test_a_new_lab_repeats_a_miss_but_does_not_hide_it(tmp_path, on_used, 
         simulate=False,
         selection=FailureSelection(only=("network-blip",)),
     )
-    labs = UsedLabs(on_used)
-    (case,) = AssessmentState(plan_of(replace(request, place=LabPlace(lambda _runs: labs, tmp_path)))).cases
+    plan, labs = plan_of(request), UsedLabs(on_used)
+    plan.place.store, plan.place.executor = tmp_path, labs
+    (case,) = AssessmentState(plan).cases
     (tmp_path / "drills").mkdir()
     DrillFiles(tmp_path).write(case.first)
     await run_trial(case.first, 1, lambda _line: None)

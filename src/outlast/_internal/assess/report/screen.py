@@ -63,7 +63,6 @@ _ROOMS: Final = (
     ScreenRoom(14, 1, 0),
     ScreenRoom(8, 1, 0),
     ScreenRoom(4, 1, 0),
-    ScreenRoom(2, 1, 0),
 )
 
 
