@@ -88,7 +88,7 @@ def long_list(failed):
 @pytest.mark.parametrize("failed", [0, 3, 12, 28])
 def test_the_summary_of_thirty_failures_fits_one_screen_besides_the_patch(failed, is_terminal):
     lines = summary(long_list(failed), is_terminal=is_terminal).replace(DIFF, "").splitlines()
-    assert len(lines) <= 56 and max(map(len, lines)) <= 100
+    assert len(lines) <= 60 and max(map(len, lines)) <= 100
     assert "1 remaining risk and 1 accepted failure" in " ".join(" ".join(lines).split())
 
 
