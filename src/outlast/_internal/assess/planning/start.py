@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable
-from dataclasses import replace
 from typing import Final
 
 from outlast._internal.assess.patch_writer import CORRECTIONS
@@ -32,15 +31,15 @@ async def forecast_start(
     """
     build_folders(spec)  # raises for a --bin that does not exist
     forecast = StartForecast(download=_DOWNLOAD)
-    with until_fetch() if dry_run else contextlib.nullcontext():
-        prepared = await provide_programs(spec, lab_folder("assess"), progress)
-        forecast = StartForecast(differences=prepared.differences)
     try:
+        with until_fetch() if dry_run else contextlib.nullcontext():
+            prepared = await provide_programs(spec, lab_folder("assess"), progress)
+            forecast = StartForecast(differences=prepared.differences)
         await system(spec.system).check_startable(spec)
     except ConfigError as error:
         if not await _starts_once_corrected(spec):
             raise
-        return replace(forecast, error=error.message)
+        return StartForecast(differences=forecast.differences, error=error.message)
     return forecast
 
 
