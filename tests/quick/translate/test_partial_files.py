@@ -18,6 +18,7 @@ from tests.quick.translate.test_importers import Machine
 from tests.quick.translate.test_inventories import INVENTORY
 
 from outlast._internal.translate.importing import Imported, import_files
+from outlast._internal.translate.other_files import find_files
 
 OWN_IMAGE = (
     "  one: {image: acme/store}\n"
@@ -159,3 +160,36 @@ def test_the_version_is_read_from_a_package_that_a_build_argument_names(tmp_path
 def test_the_version_is_read_from_pgpool_s_data_directory(tmp_path: Path) -> None:
     text = "backend_hostname0 = 'a'\nbackend_data_directory0 = '/var/lib/postgresql/16/main'\n"
     assert read(tmp_path, {"pgpool.conf": text}).spec.version == 16
+
+
+@pytest.mark.parametrize(
+    ("variable", "command"), [("TZ", "/bin/true"), ("PGPOOL_PARAMS_FAILOVER_COMMAND", None)]
+)
+def test_the_lab_promotes_only_if_the_project_may(variable: str, command: str | None, tmp_path: Path) -> None:
+    pool = f"  pool: {{image: pgpool/pgpool, environment: [{variable}=x], volumes: [./p.conf:/etc/pgpool.conf]}}\n"
+    found = project(tmp_path, PRIMARY + STANDBY + pool, {"p.conf": "sr_check_period = 1\n"})
+    assert found.spec.pgpool.get("failover_command") == command
+
+
+def test_a_prebuilt_image_is_assumed_to_contain_the_file_beside_it(tmp_path: Path) -> None:
+    text = "scope: s\nbootstrap: {dcs: {synchronous_mode: true}}\n"
+    found = project(tmp_path, pair("{image: my-patroni}"), {"patroni.yml": text})
+    assert found.spec.sync == "on" and "assumed to contain" in warnings(found)
+
+
+def test_a_generated_entry_point_starts_a_node(tmp_path: Path) -> None:
+    image = 'FROM postgres:16\nRUN pip install patroni\nCMD ["/docker-entrypoint.sh"]\n'
+    services = pair("{build: ., volumes: ['data:/var/lib/postgresql/data']}")
+    assert names(project(tmp_path, services, {"Dockerfile": image})) == ["db1", "db2"]
+
+
+def test_a_file_with_a_placeholder_for_its_address_is_not_another_node(tmp_path: Path) -> None:
+    pattern = "scope: s\nname: dbX\npostgresql: {connect_address: '<address>:5432'}\n"
+    proxy = "listen pg\n  server a 10.0.0.1:5432\n  server b 10.0.0.2:5432\n"
+    assert names(read(tmp_path, {"patroni.yml": pattern, "haproxy.cfg": proxy})) == ["a", "b"]
+
+
+def test_notes_that_quote_a_setting_are_not_imported(tmp_path: Path) -> None:
+    (tmp_path / "settings.txt").write_text("wal_level = replica\n")
+    (tmp_path / "steps.txt").write_text("1) Set this:\nwal_level = replica\n")
+    assert find_files([str(tmp_path)]).read == [str(tmp_path / "settings.txt")]

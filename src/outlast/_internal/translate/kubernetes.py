@@ -14,6 +14,7 @@ from outlast._internal.base.config.document import Document, kind_of
 from outlast._internal.base.config.formats.base import Path
 from outlast._internal.base.config.importers.base import At, Source
 from outlast._internal.base.wording import plural
+from outlast._internal.deployment.formats.manifests import documents_in, resources_of
 from outlast._internal.deployment.formats.values import switch
 from outlast._internal.translate.draft import Draft, cluster_name
 from outlast._internal.translate.evidence import Fact
@@ -23,7 +24,7 @@ from outlast._internal.translate.postgres import (
     warn_of_one_server,
     why_no_user,
 )
-from outlast._internal.translate.walk import Walk
+from outlast._internal.translate.walk import Walk, located_document
 
 KUBERNETES_ONLY: Final = "applies only to Kubernetes"
 
@@ -67,22 +68,13 @@ def resources(source: Source, wanted: re.Pattern[str], draft: Draft) -> Iterator
 
     YAML documents that do not match the pattern ``wanted`` are skipped without being parsed.
     """
-    for part in source.documents():
+    for part in documents_in(source):
         if wanted.search(part.text):
-            yield from _opened(part.yaml(), source.file)
+            for found in resources_of(part, needs_version=False):
+                yield Resource(located_document(source.file, found.data, found.line_of), source.file)
         elif kind := _KIND.search(part.text):
-            line = part.text.count("\n", 0, kind.start()) + 1
+            line = part.line + part.text.count("\n", 0, kind.start())
             draft.leave_out(At(source.file, line, f"kind: {kind[1]}"), KUBERNETES_ONLY)
-
-
-def _opened(document: Document, file: str) -> Iterator[Resource]:
-    items = document.data.get("items")
-    if not str(document.data.get("kind")).endswith("List") or not isinstance(items, list):
-        yield Resource(document, file)
-        return
-    for index, item in enumerate(items):
-        if isinstance(item, dict):
-            yield from _opened(subdocument(document, ("items", index), item), file)
 
 
 def whole_number(walk: Walk, *path: str | int, least: int = 0) -> int | None:

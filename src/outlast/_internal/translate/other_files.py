@@ -13,6 +13,7 @@ from outlast._internal.base.config.importers.base import At, Source
 from outlast._internal.base.config.importers.registry import importer_of
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import ReplacedPart
+from outlast._internal.deployment.formats.conf import is_conf
 from outlast._internal.translate.draft import Draft
 
 _ENTRIES_MAX: Final = 5000
@@ -89,6 +90,8 @@ def is_document(path: Path) -> bool:
     if Path(path.stem).suffix in (".yml", ".yaml", ".conf", ".cfg", ".ini"):
         return path.with_suffix("").exists()
     kind = format_of(str(path))
+    if kind in ("postgresql", "repmgr", "pgpool") and not is_conf(Source.read(str(path)).text):
+        return True  # These are notes that quote some settings.
     # A log may quote other files, so it is imported only if it is patronictl output.
     return kind is None if path.suffix.lower() == ".txt" else kind != "patronictl"
 

@@ -179,9 +179,10 @@ def _by_circumstance(
     only_options = not command or command.startswith("-")
     is_stock = any(map(STOCK_IMAGE.fullmatch, container.repositories))
     if not only_options and not container.unseen_scripts:
-        is_host = (
-            container.find(_IDLE) and (container.keeps_data or is_managed) and not _JOB_NAME.search(name)
-        )
+        # The image's own command may be a script that its Dockerfile generates.
+        is_node = is_managed and container.keeps_data and not container.own_command
+        is_idle = container.find(_IDLE) and (container.keeps_data or is_managed)
+        is_host = (is_node or is_idle) and not _JOB_NAME.search(name)
         if is_host and not is_client and (is_postgresql or container.keeps_data):
             return SERVER
         if is_stock or container.stage is not None or not has_identity or _JOB_NAME.search(name):

@@ -150,10 +150,10 @@ def documents_in(source: Source) -> Iterator[ManifestDocument]:
         start, line = start + len(text), line + text.count("\n")
 
 
-def resources_of(document: ManifestDocument) -> list[ManifestResource]:
+def resources_of(document: ManifestDocument, *, needs_version: bool = True) -> list[ManifestResource]:
     """Return the resource in a document, or the items of its list. Raises ConfigError for invalid syntax."""
     root = _parse(document)
-    return list(_resources(document, (), root)) if root else []
+    return list(_resources(document, (), root, needs_version)) if root else []
 
 
 def data_of(document: ManifestDocument) -> Any:
@@ -162,14 +162,20 @@ def data_of(document: ManifestDocument) -> Any:
     return root.value if root else None
 
 
-def _resources(document: ManifestDocument, prefix: Path, located: _Located) -> Iterator[ManifestResource]:
+def _resources(
+    document: ManifestDocument, prefix: Path, located: _Located, needs_version: bool
+) -> Iterator[ManifestResource]:
     value = located.value
     if isinstance(value, list):
         for index, item in located.entries.items():
-            yield from _resources(document, (*prefix, index), item)
-    elif isinstance(value, dict) and isinstance(value.get("kind"), str) and "apiVersion" in value:
+            yield from _resources(document, (*prefix, index), item, needs_version)
+    elif (
+        isinstance(value, dict)
+        and isinstance(value.get("kind"), str)
+        and ("apiVersion" in value or not needs_version)
+    ):
         if value["kind"].endswith("List") and "items" in value:
-            yield from _resources(document, (*prefix, "items"), located.entries["items"])
+            yield from _resources(document, (*prefix, "items"), located.entries["items"], needs_version)
         elif value["kind"] != "CustomResourceDefinition":
             yield ManifestResource(document, prefix, located)
 

@@ -343,7 +343,7 @@ class AsWrittenSystem(System[StackCluster]):
         stack_adapter()
 
     def simulated_spec(self, spec: ClusterSpec) -> ClusterSpec:
-        return simulated_spec(spec) or spec
+        return simulated_spec(spec)
 
     def simulation_obstacle(self, spec: ClusterSpec) -> str | None:
         """Return why the cluster cannot be simulated: the simulator needs a translated cluster file."""

@@ -70,7 +70,7 @@ rules:
   - id: no-failover-command
     explains: [outage, no-failover]
     facts: [same-primary, no-primary]
-    settings: {pgpool.promotes: 'off'}
+    settings: {pgpool.promotes|pgpool.failover_command: 'off|/bin/true'}
     cause: Pgpool-II detached {node}, but has no failover_command that promotes a standby; {outcome}.
     when:
       - *check-failed

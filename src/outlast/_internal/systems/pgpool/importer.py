@@ -23,7 +23,7 @@ from outlast._internal.systems.pgpool.refusals import BACKEND_FLAGS, refusals
 from outlast._internal.translate.conf_file import read_conf
 from outlast._internal.translate.draft import Draft
 from outlast._internal.translate.listed_nodes import ListedServer, listed_nodes
-from outlast._internal.translate.postgres import take_version
+from outlast._internal.translate.postgres import ONLY_PGPOOL, take_version
 from outlast._internal.translate.records import NeededLogin
 
 _BACKEND: Final = re.compile(r"backend_(hostname|port|weight|flag|application_name|data_directory)(\d+)")
@@ -35,6 +35,7 @@ _COMMANDS: Final = {
     "recovery_1st_stage_command": "in the lab, rebuild a node with outlast reseed",
     "recovery_2nd_stage_command": "in the lab, rebuild a node with outlast reseed",
 }
+_FAILOVER: Final = ("pgpool", "failover_command")
 _FAILOVER_COMMANDS: Final = ("failover_command", "follow_primary_command", "follow_master_command")
 _RENAMED: Final = {
     "fail_over_on_backend_error": "failover_on_backend_error",
@@ -135,6 +136,8 @@ class PgpoolImporter:
         draft.service("pgpool", "pgpool", at)
         draft.server_list = at if numbers else draft.server_list
         has_watchdog = _take_watchdog(draft, lines.get("use_watchdog"), config)
+        if not config.has_failover_command:
+            _take_missing_failover(draft, At(at.file, None, "failover_command"))
         _note_missing(draft, config, At(source.file, None, ""))
         for line in lines.values():
             is_superseded = _RENAMED.get(line.name) in lines
@@ -152,13 +155,20 @@ class PgpoolImporter:
                 "health_check_period is 0, so Pgpool-II detects a failed server only when a client uses it",
                 harmless=True,
             )
-        if not config.has_failover_command:
-            draft.warn(
-                At(at.file, None, "failover_command"),
-                "failover_command is not set or does nothing, so your Pgpool-II never promotes a standby, but the "
-                "lab's does; if another cluster manager handles failover, specify it with --system",
-                replaces="failover",
-            )
+
+
+def _take_missing_failover(draft: Draft, at: At) -> None:
+    """Let the lab promote no standby either, unless something that was not read may do that in the user's cluster."""
+    text = "failover_command is not set or does nothing, so your Pgpool-II never promotes a standby"
+    lacks_include = any(note.action is Action.LEFT_OUT and note.at.key == "include" for note in draft.notes)
+    if ONLY_PGPOOL in draft.supplied and draft.options.system is None and not lacks_include:
+        draft.take(at, _FAILOVER, "/bin/true")
+        draft.warn(
+            at, f"{text}; to test it with Outlast's failover command, add --system pgpool", harmless=True
+        )
+    else:
+        advice = "if another cluster manager handles failover, specify it with --system"
+        draft.warn(at, f"{text}, but the lab's does; {advice}", replaces="failover")
 
 
 def _note_missing(draft: Draft, config: PgpoolInstance, at: At) -> None:
@@ -168,8 +178,10 @@ def _note_missing(draft: Draft, config: PgpoolInstance, at: At) -> None:
         draft.differ(
             at, "listen_addresses is not set, so it is localhost", "the lab's Pgpool-II accepts all clients"
         )
-    if len(draft.nodes) > 2 and not (
-        config.value("follow_primary_command") or config.value("follow_master_command")
+    if (
+        len(draft.nodes) > 2
+        and _FAILOVER not in draft.settings
+        and not (config.value("follow_primary_command") or config.value("follow_master_command"))
     ):
         draft.differ(
             at, "follow_primary_command is not set", _COMMANDS["follow_primary_command"], replaces="failover"
@@ -323,7 +335,8 @@ def _setting(draft: Draft, line: Assignment, numbers: Mapping[int, int], config:
         draft.differ(at, name, _COMMANDS[name], replaces="failover")
     elif name in _COMMANDS:
         if line.value:
-            draft.leave_out(at, _COMMANDS[name], replaces="failover" if name in _FAILOVER_COMMANDS else None)
+            is_replaced = name in _FAILOVER_COMMANDS and _FAILOVER not in draft.settings
+            draft.leave_out(at, _COMMANDS[name], replaces="failover" if is_replaced else None)
     elif is_secret(name) and name != "enable_pool_hba":
         draft.leave_out(at, "the lab generates its own passwords and keys", harmless=True)
     elif name in _OURS:

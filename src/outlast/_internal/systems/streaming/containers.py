@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from outlast._internal.base.config.importers.base import At
 from outlast._internal.deployment.compose.container import Container
 from outlast._internal.deployment.compose.long_form import as_mapping
-from outlast._internal.deployment.compose.purpose import SERVER, purpose_of
+from outlast._internal.deployment.compose.purpose import SERVER, STOCK_IMAGE, purpose_of
 from outlast._internal.deployment.compose.roles import ContainerRole
 from outlast._internal.translate.compose.readers import CONTAINER_READERS, ContainerCluster
 from outlast._internal.translate.compose.server_settings import take_server_settings
@@ -28,9 +28,6 @@ _UPSTREAM: Final = re.compile(
 )
 _STANDBY_NAME: Final = re.compile(r"replica(?!tion)|standby|slave|secondary|follower", re.IGNORECASE)
 _PRIMARY_NAME: Final = re.compile(r"primary|master|leader|main", re.IGNORECASE)
-_STOCK_IMAGE: Final = re.compile(
-    r"postgres|bitnami\w*/postgresql|postgis/postgis|pgvector/pgvector|timescale/timescaledb"
-)
 _LOGICAL: Final = re.compile(r"(?i)create\s+subscription|pglogical")
 
 
@@ -135,7 +132,7 @@ class StreamingContainers:
 
 def _is_fully_read(container: Container) -> bool:
     """Return whether no unknown image or missing file can set up a container's replication."""
-    is_stock = any(map(_STOCK_IMAGE.fullmatch, container.repositories))
+    is_stock = any(map(STOCK_IMAGE.fullmatch, container.repositories))
     return is_stock and not container.missing
 
 

@@ -19,6 +19,7 @@ from outlast._internal.translate.compose.readers import ContainerCluster
 from outlast._internal.translate.draft import Draft
 from outlast._internal.translate.evidence import Fact
 from outlast._internal.translate.listed_nodes import ListedServer, listed_nodes
+from outlast._internal.translate.postgres import ONLY_PGPOOL
 
 PROXIES: Final = ("haproxy", "pgbouncer", "pgpool")
 SERVICES: Final = (*PROXIES, "exporter", "prometheus", "alertmanager", "grafana")
@@ -66,6 +67,13 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
         _take_pgpool_backends(draft, container)
         take_pgpool_defaults(draft, container)
     source = addition or source
+    if (
+        kind == "pgpool"
+        and before
+        and draft.claims.keys() <= {"streaming", "pgpool"}
+        and not _may_add_failover(container)
+    ):
+        draft.supply(ONLY_PGPOOL)
     if source is not None:
         try:
             IMPORTERS[kind].read(source, draft)
@@ -110,6 +118,15 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
             f"the configuration file of {container.name} was not found, so the lab's configuration will differ; "
             "import that file too",
         )
+
+
+def _may_add_failover(container: Container) -> bool:
+    """Return whether a variable, a script or a missing file may give Pgpool-II a ``failover_command``."""
+    texts = [*container.env, *(part.text for part in container.startup)]
+    texts += (run.text for run in (container.stage.runs if container.stage else ()))
+    return (
+        bool(container.missing or container.unseen_scripts) or "failover_command" in " ".join(texts).lower()
+    )
 
 
 def _added_file(container: Container) -> Source | None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import replace
+from pathlib import Path
 from textwrap import dedent
 from typing import Final
 
@@ -28,10 +29,11 @@ from outlast._internal.systems.patroni.importers.documents import (
     yaml_document,
 )
 from outlast._internal.systems.patroni.importers.etcd import options_in, take_etcd_options
-from outlast._internal.systems.patroni.importers.patroni import read_patroni
+from outlast._internal.systems.patroni.importers.patroni import old_rewind, read_patroni
 from outlast._internal.translate.compose.readers import ContainerCluster
 from outlast._internal.translate.draft import Draft, DraftNode, cluster_name
 from outlast._internal.translate.evidence import Fact, Precedence
+from outlast._internal.translate.other_files import format_of
 from outlast._internal.translate.postgres import note_unfilled_version
 from outlast._internal.translate.records import NeededLogin
 from outlast._internal.translate.walk import Walk
@@ -125,7 +127,8 @@ class PatroniContainers:
             draft.default(("patroni", "postgresql", "use_pg_rewind"), value=True, reason="Spilo's default")
         unseen = []
         for container, nodes in cluster.nodes.items():
-            if not all([_take_configuration(draft, container, node) for node in nodes]):  # noqa: C419 - reads every node
+            source = _configuration(container) or (None if is_given else _file_beside(draft, container))
+            if not all([_take_configuration(draft, container, node, source) for node in nodes]):  # noqa: C419 - reads every node
                 unseen.append(container)
             for node in nodes:
                 _take_variables(draft, container, node)
@@ -180,12 +183,24 @@ def _value(source: Source | None, key: str) -> str:
     return match[1] if match and not ANY_PLACEHOLDER.search(match[1]) else ""
 
 
-def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> bool:
+def _file_beside(draft: Draft, container: Container) -> Source | None:
+    """Return the only Patroni file next to the Compose file, if an image that was built elsewhere may contain it."""
+    if container.stage or container.missing or "spilo" in container.labels:
+        return None
+    files = [
+        str(path) for path in Path(container.at.file).parent.glob("patroni*.y*ml") if not path.is_symlink()
+    ]
+    if len(files) != 1 or format_of(files[0]) != "patroni":
+        return None
+    draft.warn(At(files[0], None, ""), f"the image {shown(container.image)} is assumed to contain this file")
+    return Source.read(files[0])
+
+
+def _take_configuration(draft: Draft, container: Container, node: DraftNode, source: Source | None) -> bool:
     """Import a container's patroni.yml. Return False if the file is missing or is an unparsable template.
 
     Spilo needs no file, because it has its own template.
     """
-    source = _configuration(container)
     is_spilo = "spilo" in container.labels
     if source is None and (not is_spilo or container.missing):
         return False
@@ -214,6 +229,8 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> 
     read = importer.read_node if isinstance(importer, ReadsNodes) else read_patroni
     read(document, source.file, draft, node)
     walk = Walk(document, draft, source.file)
+    if not container.variable("PATRONI_SUPERUSER_USERNAME", "PATRONI_REPLICATION_USERNAME") and not is_spilo:
+        old_rewind(walk)
     for section in ("postgresql", "restapi"):
         address = walk.text(section, "connect_address")
         if address and not container.variable(f"PATRONI_{section.upper()}_CONNECT_ADDRESS"):

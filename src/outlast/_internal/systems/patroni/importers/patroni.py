@@ -111,7 +111,7 @@ def read_patroni(document: Document, file: str, draft: Draft, node: DraftNode | 
         _misplaced(walk)
         _server(walk)
         if is_complete:
-            _old_rewind(walk)
+            old_rewind(walk)
         watchdog(walk)
         check_wiring(walk, node, is_complete=is_complete)
     for name in walk.mapping("tags"):
@@ -198,6 +198,8 @@ def _node(walk: Walk) -> DraftNode:
     host, port = host_and_port(
         walk.text("postgresql", "connect_address") or walk.text("postgresql", "listen"), 5432
     )
+    if "<" in host:  # The file is a pattern, in which the user is to fill in each node's address and name.
+        name = host = ""
     host = "" if "{" in host or "$" in host else host.partition(",")[0]
     path = next(
         (key for key in (("name",), ("postgresql", "connect_address"), ("scope",)) if walk.get_unseen(*key)),
@@ -353,7 +355,7 @@ def _server(walk: Walk) -> None:
     local_section(walk)
 
 
-def _old_rewind(walk: Walk) -> None:
+def old_rewind(walk: Walk) -> None:
     """Import ``use_pg_rewind`` from a file whose logins are in the old place, where they decide that setting."""
     if (local := local_model(walk)).has_old_logins:
         is_on = local.postgresql(PatroniDynamicConfig(local.seed))["use_pg_rewind"].value
