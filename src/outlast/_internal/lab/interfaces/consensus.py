@@ -14,7 +14,7 @@ from outlast._internal.base.config.cluster import NodeSpec
 from outlast._internal.base.errors import ClusterError, StalledError
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.members import MOVE_TIMEOUT_S, MemberCluster, newest_leader
-from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.lab.interfaces.wait import wait_for, wait_for_successor
 from outlast._internal.results.history.history import NodeContent
 
 
@@ -92,7 +92,7 @@ class ConsensusCluster(MemberCluster):
             if isinstance(error, TimeoutError) and await self._look(self.node(leader)) is not None:
                 raise StalledError(f"{leader} did not finish transferring leadership to {to}") from error
             raise ClusterError(f"{leader} did not respond: {error}") from error
-        return await self._until_leads(to, leader)
+        return await wait_for_successor(self.leader_record, leader, MOVE_TIMEOUT_S, "leader")
 
     async def failover(self, target: str | None) -> str:
         """Wait for an election, transfer leadership to ``target`` if another member won, and return the leader.
@@ -108,20 +108,6 @@ class ConsensusCluster(MemberCluster):
         if leader is None or leader == target:
             return leader or str(target)
         return await self.switchover(target)
-
-    async def _until_leads(self, target: str, old: str) -> str:
-        leader: str | None = old
-
-        async def unmet() -> str:
-            nonlocal leader
-            leader = await self.leader_record()
-            if leader not in (None, old):
-                return ""
-            return f"{leader} is still the leader" if leader else "the cluster has no leader"
-
-        await wait_for(unmet, MOVE_TIMEOUT_S, f"{target} to become the leader")
-        assert leader is not None
-        return leader
 
 
 @runtime_checkable

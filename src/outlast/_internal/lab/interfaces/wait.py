@@ -41,6 +41,22 @@ async def wait_for(unmet: Unmet, timeout_s: float, what: str) -> float:
     return seconds_between(start, now_ns())
 
 
+async def wait_for_successor(
+    holder: Callable[[], Awaitable[str | None]], old: str, timeout_s: float, role: str
+) -> str:
+    """Wait until ``holder()`` names a node other than ``old`` for a role such as "primary", and return that node."""
+    new: str | None = None
+
+    async def unmet() -> str:
+        nonlocal new
+        if (new := await holder()) is None:
+            return f"the cluster has no {role}"
+        return f"{old} is still the {role}" if new == old else ""
+
+    await wait_for(unmet, timeout_s, f"the new {role}")
+    return str(new)
+
+
 @contextlib.contextmanager
 def accepted() -> Iterator[None]:
     """Convert a ClusterError in the block to StalledError.

@@ -19,7 +19,7 @@ from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.errors import ClusterError
 from outlast._internal.lab.hosts.base import Host, Lab, ProcessInfo
 from outlast._internal.lab.interfaces.base import ClusterView
-from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.lab.interfaces.wait import wait_for_successor
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.managers import MOVE_TIMEOUT_S, PrimaryManager
 from outlast._internal.places.attached.platforms import PLATFORMS
@@ -213,18 +213,7 @@ class ManagedCluster(AttachedCluster):
         if target is None and not (getattr(self._manager, "checks_lag", False) and found.is_any_choice_safe):
             target = found.proven[0]
         await self._manager.switchover(old, target)
-        new: str | None = None
-
-        async def unmet() -> str:
-            nonlocal new
-            new = await self.primary()
-            if new not in (None, old):
-                return ""
-            return f"the primary is still {new}" if new else "the cluster has no primary"
-
-        await wait_for(unmet, MOVE_TIMEOUT_S, "the new primary")
-        assert new is not None
-        return new
+        return await wait_for_successor(self.primary, old, MOVE_TIMEOUT_S, "primary")
 
     async def failover(self, target: str | None) -> str:
         """Raise UnavailableError: a forced failover could lose the writes of the user's applications."""
