@@ -94,6 +94,10 @@ class DeployedCluster:
         """Return the cluster file keys that are derived from the cluster manager's configuration on a host."""
         return {}
 
+    def fence_delay_s(self) -> float:
+        """Return how long a primary may take to fence itself once a standby has disconnected, or 0 if none does."""
+        return 0
+
     def manager_services(self) -> list[str]:
         """Return the kind of each service that belongs to the manager."""
         return []

@@ -14,7 +14,7 @@ from dataclasses import replace
 from psycopg.conninfo import conninfo_to_dict
 
 from outlast._internal.systems.repmgr import settings
-from outlast._internal.systems.repmgr.conf_values import attempts_for_consensus
+from outlast._internal.systems.repmgr.conf_values import attempts_for_consensus, fence_timeouts_s
 from outlast._internal.systems.repmgr.section import REPMGR
 from outlast.plugins.postgres import sdk as pg
 from outlast.sdk import ClusterSpec, FailureMode, FindingKind, Remedy, UntestedItem, to_document
@@ -187,12 +187,13 @@ class RepmgrRemedies(pg.RemedyCatalog):
         if self.hits("stop_all_start_all"):
             return
         _, attempts, pause_s = settings.timing(self.spec).values()
-        third_s = max(1, int(min((attempts - 1) * pause_s / 3, (self.symptom.rto_s or math.inf) / 8)))
+        within_s = min((attempts - 1) * pause_s, (self.symptom.rto_s or math.inf) / 2)
+        wait_s, check_s, sender_s = fence_timeouts_s(within_s)
         fence: dict[str, object] = {
             "repmgr.child_nodes_disconnect_command": "fence",
-            "repmgr.child_nodes_disconnect_timeout": third_s,
-            "repmgr.child_nodes_check_interval": min(5, third_s),
-            "postgresql.parameters.wal_sender_timeout": f"{max(3, third_s)}s",
+            "repmgr.child_nodes_disconnect_timeout": wait_s,
+            "repmgr.child_nodes_check_interval": check_s,
+            "postgresql.parameters.wal_sender_timeout": f"{sender_s}s",
         }
         trigger = "its last standby disconnects, even if only the standbys failed"
         if has_one_standby:
@@ -200,7 +201,7 @@ class RepmgrRemedies(pg.RemedyCatalog):
             trigger = "the standby and the witness disconnect, even if only they failed"
         yield Remedy(
             fence,
-            f"The primary stops itself about {third_s + max(3, third_s)} s after {trigger}. "
+            f"The primary stops itself about {wait_s + sender_s} s after {trigger}. "
             "Writes then stop until you start it again, so pause repmgrd before "
             "maintenance on the standbys. Asynchronous commits from before the stop can still be lost.",
         )

@@ -41,3 +41,12 @@ def attempts_for_consensus(monitor_interval_s: int, reconnect_interval_s: int) -
     attempts must outlast those two intervals. Source: repmgrd-physical.c, do_election.
     """
     return math.ceil(2 * monitor_interval_s / max(1, reconnect_interval_s)) + 1
+
+
+def fence_timeouts_s(within_s: float) -> tuple[int, int, int]:
+    """Return the disconnect timeout, check interval and wal_sender_timeout that fence a primary within a time.
+
+    Four delays follow each other: wal_sender_timeout, a check, the disconnect timeout and another check.
+    """
+    quarter_s = max(1, int(within_s / 4))
+    return quarter_s, min(5, quarter_s), max(3, quarter_s)

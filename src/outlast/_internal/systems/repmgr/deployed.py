@@ -13,7 +13,7 @@ from outlast._internal.postgres.deployed.editor import DeployedEditor
 from outlast._internal.postgres.editing.editor import SettingsChange
 from outlast._internal.systems.repmgr.conf_values import common_settings
 from outlast._internal.systems.repmgr.editing import RepmgrEditor
-from outlast._internal.systems.repmgr.settings import CONNECTION_MAXIMA
+from outlast._internal.systems.repmgr.settings import CONNECTION_MAXIMA, time_to_fence_s
 
 _TIMING: Final = ("monitor_interval_secs", "reconnect_attempts", "reconnect_interval")
 _FENCE_TIMING: Final = ("child_nodes_check_interval", "child_nodes_disconnect_timeout")
@@ -39,6 +39,12 @@ class DeployedRepmgr(DeployedCluster):
         """Return a node's ``priority`` setting. A node without repmgrd gets 0, because it is never promoted."""
         priority = self._nodes[host].number("priority") if host in self._nodes else 0
         return {"priority": max(0, min(priority, _PRIORITY_MAX))}
+
+    def fence_delay_s(self) -> float:
+        fenced = (
+            node for node in self.deployment.repmgr_nodes if node.value("child_nodes_disconnect_command")
+        )
+        return max((time_to_fence_s(node.number) for node in fenced), default=0)
 
     def manager_services(self) -> list[str]:
         """Return ``["witness"]`` if the deployment has a witness, and otherwise an empty list."""

@@ -6,7 +6,7 @@ Source: repmgr documentation, "repmgr configuration" and "repmgrd setup and conf
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from ipaddress import IPv4Address, IPv4Network
 from typing import Any, Final
 
@@ -209,9 +209,12 @@ def fence_delay_s(spec: ClusterSpec) -> int:
     The result is 0 if no fencing command (``child_nodes_disconnect_command``) is set.
     """
     values = _effective(spec)
-    if not values["child_nodes_disconnect_command"]:
-        return 0
-    return int(values["child_nodes_disconnect_timeout"]) + 2 * int(values["child_nodes_check_interval"])
+    return time_to_fence_s(values.__getitem__) if values["child_nodes_disconnect_command"] else 0
+
+
+def time_to_fence_s(value: Callable[[str], str | int]) -> int:
+    """Return the delay of a node's fence, given its settings. One check starts the timeout, and another ends it."""
+    return int(value("child_nodes_disconnect_timeout")) + 2 * int(value("child_nodes_check_interval"))
 
 
 def _effective(spec: ClusterSpec) -> dict[str, Any]:

@@ -10,7 +10,11 @@ from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.stack.facts import uses_raft
 from outlast._internal.lab.interfaces.assessment import FailureMode
-from outlast._internal.places.as_written.reading.effective import effective_spec, manager_system
+from outlast._internal.places.as_written.reading.effective import (
+    deployed_cluster,
+    effective_spec,
+    manager_system,
+)
 from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.scenarios.circumstances import circumstances_of
 from outlast._internal.places.as_written.scenarios.service_failures import (
@@ -85,12 +89,7 @@ class StackFailures(FailureCatalog):
         return super()._standby_away_s()
 
     def _fence_delay_s(self) -> float:
-        delays_s = [
-            node.number("child_nodes_disconnect_timeout") + 2 * node.number("child_nodes_check_interval")
-            for node in Deployment.of(stack_of(self.spec)).repmgr_nodes
-            if node.value("child_nodes_disconnect_command")
-        ]
-        return max(delays_s, default=0)
+        return deployed_cluster(self.spec, stack_of(self.spec)).fence_delay_s()
 
     def _hosts_of(self, program: str) -> list[str]:
         return [name for name, host in self._facts["hosts"].items() if program in host["units"]]

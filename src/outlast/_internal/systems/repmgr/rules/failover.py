@@ -13,7 +13,7 @@ from outlast._internal.deployment.model.repmgr import RepmgrNode
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import NEVER_PROMOTED, NO_CANDIDATE
 from outlast._internal.review.subjects import each_repmgr, for_each, known_to
-from outlast._internal.systems.repmgr.conf_values import attempts_for_consensus
+from outlast._internal.systems.repmgr.conf_values import attempts_for_consensus, fence_timeouts_s
 
 _MODES: Final = ("automatic", "manual")
 _SLOW_S: Final = 60
@@ -319,11 +319,9 @@ def check_fencing(deployment: Deployment) -> Iterator[Problem]:
         with skipping_unknown:
             if node["child_nodes_disconnect_command"].text:
                 continue
-            # An isolated primary must be stopped before the first standby gives up reconnecting and starts a failover.
-            # That takes three delays in a row: wal_sender_timeout, the check interval and the disconnect timeout.
-            # Give each delay about a quarter of the shortest reconnection time, so that the three fit with a margin.
-            wait_s = max(1, min(map(_reconnection_s, nodes)) // 4)
-            times = {"wait_s": wait_s, "check_s": min(5, wait_s), "sender_s": max(3, wait_s)}
+            # An isolated primary must be stopped before the first standby gives up reconnecting.
+            wait_s, check_s, sender_s = fence_timeouts_s(min(map(_reconnection_s, nodes)))
+            times = {"wait_s": wait_s, "check_s": check_s, "sender_s": sender_s}
             yield Problem(
                 node["child_nodes_disconnect_command"], {"also": _spare_child(deployment, node), **times}
             )
