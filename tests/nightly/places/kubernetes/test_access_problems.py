@@ -268,8 +268,8 @@ def test_the_partition_lasts_until_cloudnative_pg_can_fail_over(orders: Orders) 
         return prepared.plan[0].heal, prepared.drill.duration_s
 
     assert lengths("zalando") == (40, 55)
-    assert lengths("cloudnative-pg") == (245, 260)
-    assert lengths("cloudnative-pg", "duration=5m") == (245, 300)
+    assert lengths("cloudnative-pg") == (250, 265)
+    assert lengths("cloudnative-pg", "duration=5m") == (250, 300)
     assert lengths("cloudnative-pg", "timeline.0.heal=10s") == (10, 55)
     assert lengths("cloudnative-pg", "timeline.0.heal=40s") == (40, 55)
     for duration in ("55s", "60s"):

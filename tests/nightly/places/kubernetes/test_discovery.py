@@ -124,7 +124,7 @@ async def test_cloudnative_pg_is_found_by_its_labels_and_then_by_its_resource(ob
     assert (login(found), found.sync, found.outage_s) == (
         ("app", "app", "orders-app/password"),
         "unknown",
-        215,
+        210,
     )
     assert section(found, "operator", "resource", "service") == ["cloudnative-pg", "orders", "orders-rw"]
     objects.allow("cloudnative-pg")
@@ -132,7 +132,7 @@ async def test_cloudnative_pg_is_found_by_its_labels_and_then_by_its_resource(ob
     assert (login(found), found.sync, found.outage_s) == (
         ("postgres", "postgres", "root/password"),
         "quorum",
-        97,
+        122,
     )
     assert login(await find(objects, user="app")) == ("app", "app", "orders-app/password")
 

@@ -10,6 +10,7 @@ from outlast._internal.places.kubernetes.cloudnative.settings import (
     stated_settings,
     with_fix,
 )
+from outlast._internal.places.kubernetes.operators.cloudnative import expected_outage_s
 from outlast._internal.results.history.assessment import FindingKind
 
 SYNC = "spec.postgresql.synchronous"
@@ -102,4 +103,19 @@ def test_the_workload_of_a_deletion_can_outlast_the_shutdown_and_the_failover():
     settings = settings_of(smartShutdownTimeout=120)
     drill = failures_of(settings)["pod-delete"].drill
     assert drill.until == "recovered"
-    assert drill.duration_s > 120 + settings.failover_s
+    assert drill.duration_s > 120 + settings.times.stopped_primary_s
+
+
+@pytest.mark.parametrize(
+    ("spec", "outage_s", "liveness_s"),
+    [
+        ({}, 210, 40),
+        ({"smartShutdownTimeout": 0, "failoverDelay": 7}, 122, 40),
+        ({"stopDelay": 180}, 115, 40),
+        ({"stopDelay": 0, "livenessProbeTimeout": 31}, 210, 50),
+        ({"probes": {"liveness": {"periodSeconds": 20}}}, 210, 80),
+    ],
+)
+def test_drills_and_assessments_take_the_same_times_from_a_cluster(spec, outage_s, liveness_s):
+    times = ClusterSettings(stated=stated_settings({"spec": spec})).times
+    assert (expected_outage_s(spec), times.longest_s, times.liveness_s) == (outage_s, outage_s, liveness_s)

@@ -8,7 +8,6 @@ from typing import Final
 
 from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.config.loader import stored_drill
-from outlast._internal.deployment.operators.cloudnative import STATUS_TIMEOUT_S
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.places.fault_places import FaultCondition, faults_with
 from outlast._internal.places.kubernetes.cloudnative.settings import UPDATE_STRATEGY, ClusterSettings
@@ -56,7 +55,7 @@ class FailureList:
         settings = ClusterSettings.of(spec)
         return cls(
             nodes=len(spec.nodes),
-            failover_s=settings.failover_s,
+            failover_s=settings.times.stopped_primary_s,
             has_pooler=settings.has_pooler,
             cloudnative=settings,
         )
@@ -112,9 +111,7 @@ class FailureList:
     @property
     def detection_s(self) -> float:
         """How much longer a failover may take if the primary is unreachable instead of stopped."""
-        if self.cloudnative is None:
-            return 0
-        return max(NODE_LOSS_S, self.cloudnative.liveness_s) + STATUS_TIMEOUT_S
+        return self.cloudnative.times.detection_s if self.cloudnative else 0
 
     @property
     def _is_supervised(self) -> bool:
@@ -122,7 +119,7 @@ class FailureList:
 
     @property
     def _shutdown_s(self) -> float:
-        return self.cloudnative.smart_shutdown_s if self.cloudnative else 0
+        return self.cloudnative.times.smart_shutdown_s if self.cloudnative else 0
 
     def _pod_delete(self) -> FailureMode:
         """Return the failure that deletes the primary's pod.

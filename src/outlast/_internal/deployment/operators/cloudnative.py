@@ -13,6 +13,7 @@ from pydantic import JsonValue
 from outlast._internal.base.config.formats.base import Path
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.formats.unknown import UnknownValueError
+from outlast._internal.deployment.operators import cloudnative_timing as timing
 from outlast._internal.deployment.operators.cluster import (
     FailoverWait,
     OperatedCluster,
@@ -26,12 +27,6 @@ from outlast._internal.deployment.operators.resource import ResourceValues
 
 SYNCHRONOUS: Final = ("spec", "postgresql", "synchronous")
 OBJECT_STORE: Final = ("spec", "backup", "barmanObjectStore")
-NODE_LOSS_NOTICED_S: Final = (40, 55)
-"""The minimum and maximum seconds until a lost node's pods become unready, with a node-monitor-grace-period of 50 s."""
-STATUS_TIMEOUT_S: Final = 30
-"""How many seconds the operator waits for an unreachable instance when it polls them all before acting."""
-PROMOTION_S: Final = 15
-"""The seconds from the operator's decision until the Service routes to the new primary, excluding the lease wait."""
 _BARMAN_PLUGIN: Final = "barman-cloud.cloudnative-pg.io"
 _LOCAL_SERVICE: Final = re.compile(r"\w+://[\w-]+(:\d+)?")
 """Matches an endpoint with an unqualified host name, which is a Service in the cluster's own namespace."""
@@ -93,6 +88,13 @@ class CloudNativeCluster(OperatedCluster):
         If several clusters have the same name, a resource belongs to the cluster whose file is closest.
         """
         return [values for values in self.resources.naming[self.values] if values.resource.kind == kind]
+
+    @property
+    def times(self) -> timing.FailoverTimes:
+        """How long a failover takes. A time reads only the settings that it depends on."""
+        return timing.FailoverTimes(
+            lambda path: self.values.integer(*path.split("."), default=timing.DEFAULTS[path])
+        )
 
     def _number(self, *path: str, default: int) -> StatedNumber:
         return StatedNumber(self.values.at(*path), self.values.integer(*path, default=default))
@@ -186,15 +188,15 @@ class CloudNativeCluster(OperatedCluster):
         primary's lease.
         """
         delay = self._number("spec", "failoverDelay", default=0)
-        lease_s = self.values.integer("spec", "primaryLease", "leaseDurationSeconds", default=15)
-        noticed_s = NODE_LOSS_NOTICED_S[1]
+        lease_s = self.times.value(timing.LEASE)
+        noticed_s = timing.NODE_LOSS_NOTICED_S[1]
         parts = (
-            f"up to {noticed_s} s until Kubernetes gives up the node, {STATUS_TIMEOUT_S} s in which the operator "
-            f"waits for its answer, {delay.value:g} s of failoverDelay, "
-            f"{lease_s} s for the primary's lease (from CloudNativePG 1.30), and {PROMOTION_S} s for the promotion"
+            f"up to {noticed_s} s until Kubernetes gives up the node, {timing.STATUS_TIMEOUT_S} s in which the "
+            f"operator waits for its answer, {delay.value:g} s of failoverDelay, "
+            f"{lease_s} s for the primary's lease (from CloudNativePG 1.30), "
+            f"and {timing.PROMOTION_S} s for the promotion"
         )
-        longest_s = noticed_s + STATUS_TIMEOUT_S + delay.value + lease_s + PROMOTION_S
-        return FailoverWait(delay, delay.value, longest_s, parts)
+        return FailoverWait(delay, delay.value, self.times.lost_node_s, parts)
 
     @property
     def disabled_failover(self) -> FileSetting | None:
@@ -213,20 +215,14 @@ class CloudNativeCluster(OperatedCluster):
 
         This is ``smartShutdownTimeout``, or 0 if ``stopDelay`` is not longer than that timeout.
         """
-        timeout = self._number("spec", "smartShutdownTimeout", default=180)
-        is_skipped = (self.values.integer("spec", "stopDelay", default=0) or 1800) <= timeout.value
-        return StatedNumber(timeout.at, 0) if is_skipped else timeout
+        return StatedNumber(self.values.at("spec", "smartShutdownTimeout"), self.times.smart_shutdown_s)
 
     @property
     def liveness_timeout(self) -> StatedNumber:
         """The seconds of failed liveness probes after which the kubelet stops a server."""
-        probe = ("spec", "probes", "liveness")
-        period = self._number(*probe, "periodSeconds", default=10)
-        threshold = self._number(*probe, "failureThreshold", default=0)
-        timeout = self._number("spec", "livenessProbeTimeout", default=0)
-        if threshold.value:
-            return StatedNumber(threshold.at, threshold.value * period.value)
-        return timeout if timeout.value else StatedNumber(period.at, 3 * period.value)
+        stated = filter(self.times.value, (timing.LIVENESS_FAILURES, timing.LIVENESS_TIMEOUT))
+        path = next(stated, timing.LIVENESS_PERIOD)
+        return StatedNumber(self.values.at(*path.split(".")), self.times.failing_probes_s)
 
     @property
     def uses_slots(self) -> bool:

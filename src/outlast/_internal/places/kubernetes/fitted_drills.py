@@ -9,7 +9,7 @@ from typing import Final
 
 from outlast._internal.base.config import ClientsSpec, DrillSpec, load_drill
 from outlast._internal.base.errors import UnavailableError
-from outlast._internal.places.kubernetes.operators.cloudnative import expected_outage_s
+from outlast._internal.deployment.operators.cloudnative_timing import FailoverTimes
 
 LOG: Final = logging.getLogger("outlast.plugins.kubernetes")
 
@@ -24,8 +24,6 @@ CLIENTS_MAX: Final = 4
 Each client repeats its TLS login throughout an outage, so more clients mean more load on the relay.
 """
 PARTITION: Final = "primary-partition"
-LIVENESS_S: Final = 30
-"""The default of CloudNativePG's ``livenessProbeTimeout``, in seconds."""
 
 
 def lightened(drill: DrillSpec, shipped_keys: Collection[str]) -> DrillSpec:
@@ -69,7 +67,8 @@ def lengthened(drill: DrillSpec, outage_s: float) -> DrillSpec:
         return drill  # the user has chosen another fault
     # Allow at least the downtime that CloudNativePG's default timeouts imply. The `outage_s` from the cluster file
     # may be shorter, because the user may have set it to their recovery time objective.
-    heal_s = LIVENESS_S + max(outage_s, expected_outage_s({}))
+    defaults = FailoverTimes()
+    heal_s = defaults.liveness_s + max(outage_s, float(defaults.longest_s))
     duration_s = drill.duration_s
     if "duration" in drill.shipped_keys:
         duration_s += heal_s - entry.heal

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
+from outlast._internal.deployment.operators import cloudnative_timing as timing
 from outlast._internal.lab.interfaces.assessment import ObservedSymptom, Remedy
 from outlast._internal.places.kubernetes.cloudnative import settings as keys
 from outlast._internal.places.kubernetes.cloudnative.settings import ClusterSettings
@@ -12,7 +13,7 @@ from outlast._internal.results.history.assessment import FindingKind
 
 _DOWNTIME: Final = (FindingKind.SLOW_RECOVERY, FindingKind.NO_FAILOVER)
 _NO_SMART_SHUTDOWN: Final = Remedy(
-    {keys.SMART_SHUTDOWN: 0},
+    {timing.SMART_SHUTDOWN: 0},
     "A server that is stopping ends its sessions at once, so transactions in progress are rolled back.",
 )
 _ISOLATION_CHECK: Final = Remedy(
@@ -20,11 +21,11 @@ _ISOLATION_CHECK: Final = Remedy(
     "A primary restarts if it reaches neither the API server nor one of its standbys.",
 )
 _NO_FAILOVER_DELAY: Final = Remedy(
-    {keys.FAILOVER_DELAY: 0}, "A brief failure of the primary causes a failover."
+    {timing.FAILOVER_DELAY: 0}, "A brief failure of the primary causes a failover."
 )
 _QUICK_LIVENESS_S: Final = 20
 _QUICK_LIVENESS: Final = Remedy(
-    {keys.LIVENESS_PERIOD: 5, keys.LIVENESS_FAILURES: 3},
+    {timing.LIVENESS_PERIOD: 5, timing.LIVENESS_FAILURES: 3},
     "A primary that is isolated for 15 s is stopped. Applying this restarts every pod.",
 )
 _EVICT_SOONER: Final = {
@@ -99,7 +100,7 @@ def _faster(settings: ClusterSettings, symptom: ObservedSymptom) -> Iterator[Rem
     if "isolated-primary-replaced-late" in symptom.causes:
         yield _NO_SMART_SHUTDOWN
         excess_s = (symptom.outage_s or 0.0) - (symptom.rto_s or 0.0)
-        if not settings.smart_shutdown_s and excess_s <= settings.liveness_s - _QUICK_LIVENESS_S:
+        if not settings.times.smart_shutdown_s and excess_s <= settings.times.liveness_s - _QUICK_LIVENESS_S:
             yield _QUICK_LIVENESS
 
 

@@ -10,7 +10,7 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any, Final
 
 from outlast._internal.base.config import ClusterSpec, NodeSpec
-from outlast._internal.deployment.operators.cloudnative import PROMOTION_S
+from outlast._internal.deployment.operators.cloudnative_timing import DEFAULTS, FailoverTimes
 from outlast._internal.places.attached.spec import as_name
 from outlast._internal.places.kubernetes.cloudnative.section import SECTION, SYSTEM
 from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError
@@ -19,17 +19,9 @@ from outlast._internal.places.kubernetes.operators.cloudnative import CloudNativ
 from outlast._internal.results.history.review import REVIEW_KEY
 
 INSTANCES: Final = "spec.instances"
-SMART_SHUTDOWN: Final = "spec.smartShutdownTimeout"
-FAILOVER_DELAY: Final = "spec.failoverDelay"
-LEASE: Final = "spec.primaryLease.leaseDurationSeconds"
 UPDATE_METHOD: Final = "spec.primaryUpdateMethod"
 UPDATE_STRATEGY: Final = "spec.primaryUpdateStrategy"
 ISOLATION_CHECK: Final = "spec.probes.liveness.isolationCheck.enabled"
-LIVENESS_TIMEOUT: Final = "spec.livenessProbeTimeout"
-LIVENESS_PERIOD: Final = "spec.probes.liveness.periodSeconds"
-LIVENESS_FAILURES: Final = "spec.probes.liveness.failureThreshold"
-READINESS_PERIOD: Final = "spec.probes.readiness.periodSeconds"
-READINESS_FAILURES: Final = "spec.probes.readiness.failureThreshold"
 SYNC_METHOD: Final = "spec.postgresql.synchronous.method"
 SYNC_NUMBER: Final = "spec.postgresql.synchronous.number"
 DURABILITY: Final = "spec.postgresql.synchronous.dataDurability"
@@ -38,22 +30,13 @@ MIN_SYNC: Final = "spec.minSyncReplicas"
 MAX_SYNC: Final = "spec.maxSyncReplicas"
 COMMIT: Final = "spec.postgresql.parameters.synchronous_commit"
 TOLERATIONS: Final = "spec.affinity.tolerations"
-_STOP_DELAY: Final = "spec.stopDelay"
 
 _DEFAULTS: Final[Mapping[str, object]] = {
+    **DEFAULTS,
     INSTANCES: 1,
-    SMART_SHUTDOWN: 180,
-    _STOP_DELAY: 1800,
-    FAILOVER_DELAY: 0,
-    LEASE: 15,
     UPDATE_METHOD: "restart",
     UPDATE_STRATEGY: "unsupervised",
     ISOLATION_CHECK: True,
-    LIVENESS_TIMEOUT: 30,
-    LIVENESS_PERIOD: 10,
-    LIVENESS_FAILURES: 0,
-    READINESS_PERIOD: 10,
-    READINESS_FAILURES: 3,
     SYNC_METHOD: "",
     SYNC_NUMBER: 0,
     DURABILITY: "required",
@@ -100,22 +83,9 @@ class ClusterSettings:
         return int(self[SYNC_NUMBER]) if self[SYNC_METHOD] and self[DURABILITY] == "required" else 0
 
     @property
-    def smart_shutdown_s(self) -> int:
-        """The seconds for which a stopping server still serves its open sessions while it refuses new ones."""
-        return int(self[SMART_SHUTDOWN]) if self[_STOP_DELAY] > self[SMART_SHUTDOWN] else 0
-
-    @property
-    def liveness_s(self) -> int:
-        """The longest time until the kubelet stops a container whose liveness probe keeps failing."""
-        period_s = self[LIVENESS_PERIOD]
-        failing_s = self[LIVENESS_FAILURES] * period_s or self[LIVENESS_TIMEOUT]
-        return int(failing_s + period_s)
-
-    @property
-    def failover_s(self) -> int:
-        """The time to allow from when the primary stops until a new primary serves clients."""
-        unready_s = self[READINESS_PERIOD] * self[READINESS_FAILURES]
-        return int(unready_s + self[FAILOVER_DELAY] + self[LEASE] + PROMOTION_S)
+    def times(self) -> FailoverTimes:
+        """How long a failover takes with these settings."""
+        return FailoverTimes(lambda path: int(self[path]))
 
     def as_cluster(self, name: str, nodes: Sequence[str] = ()) -> ClusterSpec:
         """Return the spec of the cluster to assess.

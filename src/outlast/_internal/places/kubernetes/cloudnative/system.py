@@ -38,7 +38,7 @@ class UnstartedCluster:
     def model(self) -> OutageModel:
         """The time that a failover may take."""
         reason = "the readiness probe, failoverDelay, the primary's lease and the promotion"
-        return OutageModel(ClusterSettings.of(self.spec).failover_s, reason)
+        return OutageModel(ClusterSettings.of(self.spec).times.stopped_primary_s, reason)
 
     async def view(self) -> ClusterView:
         raise UnavailableError(_NO_LAB)

@@ -14,6 +14,7 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from outlast._internal.base.errors import ClusterError
+from outlast._internal.deployment.operators import cloudnative_timing as timing
 from outlast._internal.places.attached.managers import Discovered
 from outlast._internal.places.attached.sync_mode import SyncPolicy
 from outlast._internal.places.kubernetes.kubectl import Kubectl, KubectlError
@@ -32,13 +33,9 @@ LOG: Final = logging.getLogger("outlast.plugins.kubernetes.operators.cloudnative
 _CLUSTER: Final = "cnpg.io/cluster"
 _ROLE: Final = "cnpg.io/instanceRole"
 _INSTANCE: Final = {"cnpg.io/podRole": "instance"}
-NODE_LOSS_S: Final = 55
+NODE_LOSS_S: Final = timing.NODE_LOSS_NOTICED_S[1]
 """How long Kubernetes can take by default to mark the pods of a lost node as not ready."""
-PROMOTION_S: Final = 20
-"""The time allowed for the old primary's fast shutdown, the promotion and the new primary's readiness probe.
-
-The Service sends clients to the new primary only after that probe has succeeded.
-"""
+PROMOTION_S: Final = timing.PROMOTION_S
 
 
 class CloudNativePG(ClusterKind):
@@ -115,14 +112,9 @@ def _sync_policy(spec: Mapping[str, Any]) -> SyncPolicy:
 
 
 def expected_outage_s(spec: Mapping[str, Any]) -> float:
-    """Return the downtime that the operator's timeouts allow.
-
-    It covers the slower of two cases: a deleted primary refuses new connections during its smart shutdown, and
-    a lost node must first be detected.
-    """
-    shutdown_s = min(spec.get("smartShutdownTimeout", 180), spec.get("stopDelay", 1800))
-    waits_s = spec.get("failoverDelay", 0) + dig(spec, "primaryLease.leaseDurationSeconds", 15)
-    return float(max(shutdown_s, NODE_LOSS_S) + waits_s + PROMOTION_S)
+    """Return the downtime that the operator's timeouts allow, given a Cluster's spec."""
+    times = timing.FailoverTimes(lambda path: dig({"spec": spec}, path, timing.DEFAULTS[path]))
+    return float(times.longest_s)
 
 
 class CloudNativeManager(ResourceManager):

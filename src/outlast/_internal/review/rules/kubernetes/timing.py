@@ -9,11 +9,8 @@ from typing import Final
 
 from outlast._internal.base.wording import joined
 from outlast._internal.deployment.model.patroni_dynamic import effective_timing
-from outlast._internal.deployment.operators.cloudnative import (
-    NODE_LOSS_NOTICED_S,
-    STATUS_TIMEOUT_S,
-    CloudNativeCluster,
-)
+from outlast._internal.deployment.operators.cloudnative import CloudNativeCluster
+from outlast._internal.deployment.operators.cloudnative_timing import NODE_LOSS_NOTICED_S
 from outlast._internal.deployment.operators.cluster import OperatedCluster
 from outlast._internal.deployment.operators.patroni import PatroniOperatedCluster
 from outlast._internal.review.rule import Problem, ReviewRule
@@ -137,12 +134,7 @@ def check_shutdown_against_rto(cluster: OperatedCluster) -> Iterator[Problem]:
     if not isinstance(cluster, CloudNativeCluster) or cluster.rto_s is None:
         return
     shutdown, wait = cluster.smart_shutdown, cluster.failover_wait
-    rest_s = (
-        wait.longest_s
-        - NODE_LOSS_NOTICED_S[1]
-        - STATUS_TIMEOUT_S
-        - (0 if cluster.has_standbys else wait.setting.value)
-    )
+    rest_s = cluster.times.replacement_s - (0 if cluster.has_standbys else wait.setting.value)
     if not shutdown.value or shutdown.value + rest_s <= cluster.rto_s:
         return
     is_enough = rest_s <= cluster.rto_s
