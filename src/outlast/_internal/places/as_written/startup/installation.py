@@ -305,6 +305,8 @@ class Installation:
             raise ClusterError(f"{file}: {error}") from error
         if done.code:
             await asyncio.sleep(2 * FOLLOW_S)
+            if any(map(self._logs.has_failed, self._services[host.name])):
+                await self._first_failure()  # the service's own log says more than the command that started it
             output = self._logs.quoted(done.stdout + done.stderr)
             raise self._rejection(f"{file} failed on {host.name}:{output}{self._logs.errors([host])}")
 
