@@ -13,7 +13,7 @@ from outlast._internal.results.history.review import ReviewItem
 from outlast._internal.review.catalog import all_checks
 from outlast._internal.review.rule import Problem, ReviewRule
 from outlast._internal.review.rules.deployment.shared import SYNTAX
-from outlast._internal.review.unknowns import with_unknown_values
+from outlast._internal.review.unknowns import may_be_scripted, with_unknown_values
 
 _RESTART: Final = "This setting needs a restart, standbys first."
 _RELOAD_POSTGRES: Final = "Then reload PostgreSQL."
@@ -66,6 +66,8 @@ def check_deployment(deployment: Deployment) -> dict[ReviewItem, Edit | None]:
             continue
         if rule is not SYNTAX and not problem.at and (problem.at.file, problem.at.key) in unparsed:
             continue  # The setting only seems to be missing, because its line has a syntax error.
+        if rule is not SYNTAX and may_be_scripted(problem.at, deployment):
+            continue
         if reported.isdisjoint((at.file, at.line) for at in problem.unless_reported):
             with skipping_unknown:
                 found.setdefault(item_of(rule, problem, deployment), problem.fix)

@@ -31,6 +31,12 @@ def with_unknown_values(deployment: Deployment) -> Deployment:
     return copy
 
 
+def may_be_scripted(setting: FileSetting, deployment: Deployment) -> bool:
+    """Return whether a setting is missing from its file, but a script, a command or a variable may supply it."""
+    is_conf = setting.kind in ("postgresql", "repmgr", "pgpool")
+    return is_conf and not setting and setting.key in deployment.scripted_settings
+
+
 def _settings_in(deployment: Deployment) -> Iterator[FileSettings]:
     patroni = deployment.patroni
     for node in patroni.nodes:

@@ -257,6 +257,7 @@ def _add_project(
     foreign = {file.path for file in usable if _is_manager(file) or file.kind == "compose"}
     for cluster in owners:
         cluster.add(compose)
+        cluster.container_systems |= {service.system for service in services}
         nodes = {member.service for other in owners for member in other.members}
         cluster.other_services |= nodes - {member.service for member in cluster.members}
         own = [service for service in services if runs and service.name not in cluster.other_services]

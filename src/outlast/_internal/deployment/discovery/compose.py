@@ -22,6 +22,7 @@ from outlast._internal.deployment.compose.variables import Text
 from outlast._internal.deployment.discovery.file_names import without_numbers
 from outlast._internal.deployment.discovery.files import FoundFile
 from outlast._internal.deployment.discovery.kinds import MANAGER_KINDS, STORE_KINDS
+from outlast._internal.deployment.discovery.members import read_member
 from outlast._internal.deployment.discovery.serving import best_of
 from outlast._internal.deployment.discovery.walk import ListedFile
 from outlast._internal.deployment.formats.settings import FileSetting
@@ -35,6 +36,7 @@ class ComposeService:
     """A container that runs one of a cluster's programs.
 
     Attributes:
+        system: What manages the container's PostgreSQL, such as ``repmgr``, or "".
         stated: The environment variables with their locations, except for secrets and for values that refer to
             an unset variable.
         inputs: The absolute paths of what the container mounts or copies, and of the files that define it, such as
@@ -44,6 +46,7 @@ class ComposeService:
     """
 
     name: str
+    system: str = ""
     hosts: frozenset[str] = frozenset()
     variables: dict[str, str] = field(default_factory=dict)
     stated: dict[str, FileSetting] = field(default_factory=dict)
@@ -126,8 +129,11 @@ def _service(file: FoundFile, member: Classified, managers: Sequence[FoundFile])
     for spare, read in product(runs, started):
         if spare not in started and _is_alternative(spare, read, sources):
             unread[spare.listed.absolute_path] = f"the service {container.name} reads {read.path} instead"
+    if not runs:
+        unread |= _replaced_by_image(file, member, managers)
     yield ComposeService(
         name=container.name,
+        system=member.system if member.purpose == SERVER else "",
         hosts=frozenset(host.lower() for host in container.hosts),
         variables={name: str(value) for name, value in container.env.items()},
         stated={
@@ -155,6 +161,21 @@ def _hidden_copies(container: Container) -> dict[str, str]:
         if not is_covered or any(_covers(source, path) for source in mounted):
             hidden.pop(path, None)
     return {path: f"the service {container.name} replaces its copy at {at}" for path, at in hidden.items()}
+
+
+def _replaced_by_image(file: FoundFile, member: Classified, managers: Sequence[FoundFile]) -> dict[str, str]:
+    """Return the files that were written for a container that is not given them, and whose image writes its own."""
+    container = member.container
+    if container.build or container.command or not re.search("spilo|bitnami", container.image):
+        return {}
+    hosts = {name.lower() for name in as_mapping(container.project.model.get("services"))}
+    return {
+        manager.listed.absolute_path: f"the service {container.name} is not given it, and its image writes another"
+        for manager in managers
+        if manager.kind in (member.system, member.purpose)
+        and manager.listed.parts[:-1] == file.listed.parts[:-1]
+        and read_member(manager, {}).hosts & hosts
+    }
 
 
 def _started_with(container: Container, given: Sequence[FoundFile]) -> list[FoundFile]:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from typing import Final
 
 from outlast._internal.deployment.discovery.file_names import are_usual_directories, environments_in, words_in
 from outlast._internal.deployment.discovery.files import FoundFile
@@ -13,6 +15,9 @@ from outlast._internal.deployment.discovery.kinds import PATRONI_FRAGMENT
 from outlast._internal.deployment.discovery.serving import best_of
 from outlast._internal.deployment.discovery.walk import ListedFile
 from outlast._internal.deployment.formats.settings import FileSetting
+
+_ASSIGNED: Final = re.compile(r"\b(?:pgpool_params_|pgpool_|postgresql_|repmgr_)?(\w+)(?: *=| +to\b|: +\S)")
+"""Matches ``name = value``, ``SET name TO value``, and the variables by which images set a name."""
 
 
 @dataclass(eq=False)
@@ -28,6 +33,7 @@ class LooseCluster:
             script, and so may change.
         other_services: The containers of the same Compose project that are nodes of other clusters.
         mounted: The real paths of the inputs of the cluster's containers (see ``ComposeService.inputs``).
+        container_systems: What manages PostgreSQL in the project's containers, even without a file.
         unread: Why no service reads a file, by its path. Only the instance without members has such files.
     """
 
@@ -39,6 +45,7 @@ class LooseCluster:
     scripted_variables: set[str] = field(default_factory=set)
     other_services: set[str] = field(default_factory=set)
     mounted: set[str] = field(default_factory=set)
+    container_systems: set[str] = field(default_factory=set)
     unread: dict[str, str] = field(default_factory=dict)
 
     def add(self, file: FoundFile) -> None:
@@ -65,6 +72,11 @@ class LooseCluster:
             fixed = [at for name, at in member.variables.items() if name not in self.scripted_variables]
             by_file.setdefault(member.file.path, []).append(fixed)
         return by_file
+
+    def scripted_settings(self) -> set[str]:
+        """Return the names that a script, a command or a variable may set outside the configuration files."""
+        scripts = [file.code for file in self.files if file.kind in ("setup", "compose")]
+        return set(_ASSIGNED.findall("\n".join(scripts).lower()))
 
     def certain_files(self) -> set[str]:
         """Return the real paths of the files that certainly belong to this cluster.

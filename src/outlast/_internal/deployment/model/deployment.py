@@ -74,6 +74,8 @@ class Deployment:
         mounted_files: The real paths that a Compose project mounts or copies into the cluster's containers.
         empty_haproxy_files: The path of each haproxy.cfg that has no settings, unless a template or a script may
             fill it. It is set only if the files are not arranged by host.
+        container_systems: What manages PostgreSQL in a Compose project's containers, even without a file.
+        scripted_settings: The names that a script, a command or a variable may set outside the files.
         neighbours: The other clusters in the user's files. Only a review fills this in.
         operated: The cluster, if a Kubernetes operator's manifests define it. Such a deployment has no hosts.
     """
@@ -88,6 +90,8 @@ class Deployment:
     grouped_files: Collection[str] = ()
     mounted_files: Collection[str] = ()
     empty_haproxy_files: Sequence[str] = ()
+    container_systems: Collection[str] = ()
+    scripted_settings: Collection[str] = ()
     neighbours: Sequence[NeighbourCluster] = ()
     operated: OperatedCluster | None = None
 

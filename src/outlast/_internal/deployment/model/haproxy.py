@@ -125,6 +125,14 @@ class HaproxyBackend:
         return self.section.servers
 
     @property
+    def leads_to_pgpool(self) -> bool:
+        """Whether the servers are instances of Pgpool-II, which find the primary themselves."""
+        return all(
+            "pgpool" in f"{server.name} {server.host}".lower() or server.port == 9999
+            for server in self.servers
+        )
+
+    @property
     def selects_primary(self) -> bool:
         """Whether only the primary passes the backend's check."""
         return self.asks_for_primary and not self.section.is_inverted

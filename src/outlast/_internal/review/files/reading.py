@@ -70,6 +70,8 @@ def _with_loose_files(stack: Stack, cluster: LooseCluster) -> Deployment:
         is_on_host = os.path.realpath(loose.path) in used
         if is_on_host and loose.kind not in ("compose", "pgbouncer"):
             continue
+        if loose.kind == "compose" and _is_variant(loose, cluster):
+            continue
         if program := _program_of(stack, loose):
             unplaced.append(_alone(program, loose))
         if stack.hosts and not is_on_host and loose.kind not in _NEEDS_NO_HOST:
@@ -88,7 +90,19 @@ def _with_loose_files(stack: Stack, cluster: LooseCluster) -> Deployment:
         mounted_files=cluster.mounted,
         empty_haproxy_files=refused,
         unused_files=unused,
+        container_systems=cluster.container_systems,
+        scripted_settings=cluster.scripted_settings(),
     )
+
+
+def _is_variant(compose: LooseFile, cluster: LooseCluster) -> bool:
+    """Return whether a Compose file defines etcd members again that the project of the cluster's nodes has."""
+    projects = {member.project for member in cluster.members}
+    started = [file for file in cluster.files if file.path in projects]
+    if any(file.real_path == os.path.realpath(compose.path) for file in started):
+        return False
+    names = {member.value("name") for file in started for member in members_in(file.source)}
+    return any(member.value("name") in names for member in members_in(compose.source))
 
 
 def _program_of(stack: Stack, loose: LooseFile) -> str:

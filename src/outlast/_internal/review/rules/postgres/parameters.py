@@ -51,12 +51,14 @@ def check_names(deployment: Deployment) -> Iterator[Problem]:
         for name, at in server.settings.entries.items():
             if at.kind != "postgresql" or not name.isidentifier() or name in _FORMER_NAMES:
                 continue
+            if name in _GONE_BEFORE_TABLE and server.is_older_than(10):
+                continue
             if name not in known:
                 # Only a near match of a known name is certainly a mistake. Any other unknown name may come from a
                 # newer version or a vendor's build.
                 right = closest(name, known)
                 is_near = bool(right) and abs(len(right) - len(name)) < 3
-                may_be_older = name in _GONE_BEFORE_TABLE and (server.version or 0) < 10
+                may_be_older = name in _GONE_BEFORE_TABLE and server.version is None
                 is_typo = is_near and not may_be_older and not is_newer_than_table(server.version)
                 words = {"version": "", "right": right or "a known one"}
                 yield Problem(at, words, at.renamed(right) if is_typo else None, is_typo)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from outlast._internal.base.wording import joined
 from outlast._internal.deployment.formats.patroni import parse_int
 from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
@@ -34,15 +35,16 @@ def check_timing_rule(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
     Patroni 3.2 and later adjust such values, with only a log message.
     """
     asked = dynamic.asked_timing
-    for key, used in effective_timing(asked).items():
-        if used == asked[key]:
-            continue
-        effect = f"It runs with {key} {used} instead."
-        if dynamic.timing == asked:
-            effect = (
-                f"Patroni {dynamic.version} does not check this, but from 3.2 on it runs with {key} {used}."
-            )
-        yield Problem(dynamic.settings[key] or dynamic.settings["ttl"], {**asked, "effect": effect})
+    changed = {key: used for key, used in effective_timing(asked).items() if used != asked[key]}
+    if not changed:
+        return
+    values = joined([f"{key} {used}" for key, used in changed.items()])
+    effect = f"It runs with {values} instead."
+    if dynamic.timing == asked:
+        effect = f"Patroni {dynamic.version} does not check this, but from 3.2 on it runs with {values}."
+    yield Problem(
+        dynamic.settings[next(iter(changed))] or dynamic.settings["ttl"], {**asked, "effect": effect}
+    )
 
 
 @ReviewRule(

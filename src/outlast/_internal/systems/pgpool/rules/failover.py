@@ -19,7 +19,8 @@ _FAILOVER: Final = "failover_command = '/etc/failover.sh'"
 
 
 def _has_other_manager(deployment: Deployment) -> bool:
-    return bool(deployment.configured("patroni") or deployment.repmgr_nodes)
+    in_containers = {"patroni", "repmgr", "pg_auto_failover"}.intersection(deployment.container_systems)
+    return bool(deployment.configured("patroni") or deployment.repmgr_nodes or in_containers)
 
 
 def promoting(deployment: Deployment) -> list[PgpoolInstance]:

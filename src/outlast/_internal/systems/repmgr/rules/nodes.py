@@ -209,7 +209,7 @@ def check_library(deployment: Deployment) -> Iterator[Problem]:
     for node, parameters in _with_parameters(deployment):
         with skipping_unknown:
             libraries = parameters["shared_preload_libraries"]
-            if not re.search(r"\brepmgr(_funcs)?\b", libraries.text):
+            if (libraries or node.is_automatic) and not re.search(r"\brepmgr(_funcs)?\b", libraries.text):
                 fix = libraries.set_to(f"{libraries.text},repmgr".lstrip(","))
                 yield Problem(libraries, fix=fix, is_certain=bool(libraries) and node.may_lead)
 

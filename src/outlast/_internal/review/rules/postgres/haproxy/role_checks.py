@@ -49,6 +49,8 @@ def check_role_is_checked(haproxy: HaproxyConfig, deployment: Deployment) -> Ite
         section = backend.section
         if section.path is not None or len(backend.servers) < 2 or _has_custom_check(backend):
             continue
+        if backend.leads_to_pgpool:
+            continue
         lacks_only_option = section.check is None and all(map(section.check_port, backend.servers))
         fix = add_to_section(section, "option httpchk GET /primary") if lacks_only_option else None
         is_certain = (

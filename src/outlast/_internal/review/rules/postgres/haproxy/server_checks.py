@@ -74,7 +74,7 @@ def check_sessions(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[P
     """Report a write backend that does not close its connections to a server that is marked down."""
     for backend in haproxy.write_backends:
         section = backend.section
-        if any(
+        if not backend.leads_to_pgpool and any(
             _is_monitored(server) and "on-marked-down" not in server.options for server in backend.servers
         ):
             lines = [line for line in section.lines if line.words[0] in ("default-server", "server")]
