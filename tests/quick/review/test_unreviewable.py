@@ -15,6 +15,7 @@ import pytest
 from program import outlast_in_process
 from sound_files import PATRONI, edited, write
 
+from outlast._internal.assess.planning.hints import is_workable
 from outlast._internal.assess.sources.assessed import read_assessed
 from outlast._internal.frontends.cli.main import outlast_command
 from outlast._internal.places.kubernetes.discovery.source import parse_source
@@ -227,7 +228,7 @@ def _in_own_directory(tmp_path, monkeypatch):
 
 def described(files):
     write(Path(), files)
-    return describe([Path(name) for name in files])
+    return describe([Path(name) for name in files], is_workable)
 
 
 @pytest.mark.parametrize(("files", "kind", "command"), CASES.values(), ids=CASES)
@@ -351,13 +352,16 @@ def test_files_that_cannot_run_as_written_get_an_import_that_works():
 def test_a_template_is_found_among_many_unrelated_files():
     unrelated = [Path(f"app/{number}.yml") for number in range(10_000)]
     write(Path(), {"deploy/db/files/patroni.yml.j2": TEMPLATE})
-    assert describe([*unrelated, Path("deploy/db/files/patroni.yml.j2")])[0].kind == "template"
+    assert describe([*unrelated, Path("deploy/db/files/patroni.yml.j2")], is_workable)[0].kind == "template"
 
 
 def test_what_is_not_a_text_file_is_skipped():
     os.mkfifo("patroni.yml")
     Path("patroni.j2").write_bytes(b"\0patroni")
-    assert describe([Path("patroni.yml"), Path("patroni.j2"), Path("missing.yml")])[0].kind == "nothing"
+    assert (
+        describe([Path("patroni.yml"), Path("patroni.j2"), Path("missing.yml")], is_workable)[0].kind
+        == "nothing"
+    )
 
 
 def test_a_drill_names_the_same_next_step():

@@ -12,15 +12,15 @@ from outlast._internal.base.config.formats.base import UnrenderedError
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.discovery.file_names import rendered_paths
 from outlast._internal.deployment.discovery.files import candidate_files
+from outlast._internal.deployment.discovery.unreviewable import IsWorkable
 from outlast._internal.deployment.discovery.walk import has_hosts, list_files
 from outlast._internal.deployment.loose.files import TRANSLATE
-from outlast._internal.deployment.stack.clusters import UserClusters, holds_own_files
+from outlast._internal.deployment.stack.clusters import UserClusters, find_clusters, holds_own_files
 from outlast._internal.review.unreviewable import Unreviewable, describe, describe_deployments
 from outlast._internal.review.unreviewable.repository import read_repository
 from outlast._internal.review.unreviewable.steps import (
     argument,
     as_deployed_step,
-    translation_step,
     unused_name,
 )
 from outlast._internal.translate.other_files import format_of
@@ -34,7 +34,7 @@ _PARTS: Final = ("playbook", "tasks", "inventory", "variables", "template", "scr
 _INNER_DIRECTORIES: Final = ("templates", "tasks", "defaults", "vars", "group_vars", "host_vars", "playbooks")
 
 
-def unreviewable_beside(found: UserClusters) -> Unreviewable | None:
+def unreviewable_beside(found: UserClusters, is_workable: IsWorkable | None) -> Unreviewable | None:
     """Return deployment code, such as a playbook or a template, among the files that the review skips, or None.
 
     Samples and backups are ignored.
@@ -57,39 +57,56 @@ def unreviewable_beside(found: UserClusters) -> Unreviewable | None:
     # If a cluster was reviewed, report only deployment code that contains settings itself. Other code, such as a
     # playbook, may do no more than copy the files that were reviewed.
     is_reviewed = bool(found.clusters or found.manifests.clusters)
-    return next((item for item in describe_deployments(rest) if item.holds_settings or not is_reviewed), None)
+    return next(
+        (item for item in describe_deployments(rest, is_workable) if item.holds_settings or not is_reviewed),
+        None,
+    )
 
 
-def instead_of_translating(sources: Sequence[str]) -> str:
+def instead_of_translating(sources: Sequence[str], is_workable: IsWorkable | None) -> str:
     """Return advice on how to test the cluster as the user's deployment tool builds it, or "" if there is none.
 
     Unless the user follows this advice, Outlast tests only the cluster file that it has translated from `sources`.
     """
     for file in filter(os.path.isfile, sources):
-        if step := as_deployed_step(format_of(file) or "", Path(file)):
+        if step := as_deployed_step(format_of(file) or "", Path(file), is_workable):
             return f"{file} is only translated; {step}"
     for directory in filter(os.path.isdir, sources):
-        found = _described([directory])[0]
-        if step := as_deployed_step(found.kind, found.file):
+        found = _described([directory], is_workable)[0]
+        if step := as_deployed_step(found.kind, found.file, is_workable):
             return f"{directory} is only translated; {step}"
     return ""
 
 
-def nothing_to_review(sources: Sequence[str]) -> ConfigError:
+def choice_of_cluster(found: UserClusters, is_workable: IsWorkable, *, translate: bool) -> ConfigError:
+    """Return the error for several clusters. It recommends the likeliest one that a lab can run."""
+    for cluster in found.whole[:_STEPS_MAX]:
+        if is_workable(found.arguments, cluster=cluster.name, translate=translate):
+            return found.choice_error(cluster.name, " --translate" if translate else "")
+    return found.choice_error(found.whole[0].name, " --review-only")
+
+
+def nothing_to_review(sources: Sequence[str], is_workable: IsWorkable | None = None) -> ConfigError:
     """Return the error for files and directories that hold no configuration of a cluster manager."""
-    return _refusal(sources, _described(sources))
+    error = _refusal(sources, _described(sources, is_workable), is_workable)
+    unread = [f"{file} is skipped: {reason}" for file, reason in find_clusters(sources).strays.unread.items()]
+    return _with_hint(error, "\n".join([*unread[:_STEPS_MAX], error.hint or ""]))
 
 
 @contextmanager
-def naming_next_steps(sources: Sequence[str], *, is_translating: bool) -> Iterator[None]:
+def naming_next_steps(
+    sources: Sequence[str], is_workable: IsWorkable | None = None, *, is_translating: bool
+) -> Iterator[None]:
     """Pass any ConfigError that the ``with`` block raises through ``with_next_steps``."""
     try:
         yield
     except ConfigError as error:
-        raise with_next_steps(error, sources, is_translating=is_translating) from None
+        raise with_next_steps(error, sources, is_workable, is_translating=is_translating) from None
 
 
-def with_next_steps(error: ConfigError, sources: Sequence[str], *, is_translating: bool) -> ConfigError:
+def with_next_steps(
+    error: ConfigError, sources: Sequence[str], is_workable: IsWorkable | None, *, is_translating: bool
+) -> ConfigError:
     """Return `error` with advice on what to run instead, or unchanged if no advice applies.
 
     If `sources` hold no configuration of a cluster manager, the message may also be replaced. The new message says
@@ -101,9 +118,11 @@ def with_next_steps(error: ConfigError, sources: Sequence[str], *, is_translatin
     if not _is_about_files(error, sources):
         return error
     if not holds_own_files(sources):
-        return _for_other_files(error, sources, is_translating=is_translating)
-    if error.hint and error.hint.endswith(TRANSLATE):
-        return _with_hint(error, error.hint.removesuffix(TRANSLATE) + _instead_of_running(sources))
+        return _for_other_files(error, sources, is_workable, is_translating=is_translating)
+    if is_workable and error.hint and error.hint.endswith(TRANSLATE):
+        return _with_hint(
+            error, error.hint.removesuffix(TRANSLATE) + _instead_of_running(sources, is_workable)
+        )
     return error
 
 
@@ -114,42 +133,49 @@ def _is_about_files(error: ConfigError, sources: Sequence[str]) -> bool:
     return not has_hosts(sources[0])
 
 
-def _for_other_files(error: ConfigError, sources: Sequence[str], *, is_translating: bool) -> ConfigError:
+def _for_other_files(
+    error: ConfigError, sources: Sequence[str], is_workable: IsWorkable | None, *, is_translating: bool
+) -> ConfigError:
     """Return the error to report for sources that hold no configuration file of a cluster manager."""
-    found, file = _described(sources), error.file or ""
+    found, file = _described(sources, is_workable), error.file or ""
     is_directory = Path(file).is_dir() and Path(file) in map(Path, sources)
     if not found[0].is_deployment and not is_directory:
         return error
     if isinstance(error, UnrenderedError) and file in sources:
-        return _with_hint(error, _steps(found))
+        return _with_hint(error, _steps(found, is_workable))
     is_main_file = file in sources or any(item.file == Path(file) for item in found)
     if is_translating and is_main_file and not is_directory and format_of(file):
-        return _with_hint(error, f"{error.hint}; or, {_steps(found)}" if error.hint else _steps(found))
-    return _refusal(sources, found)
+        return _with_hint(
+            error,
+            f"{error.hint}; or, {_steps(found, is_workable)}" if error.hint else _steps(found, is_workable),
+        )
+    return _refusal(sources, found, is_workable)
 
 
-def _instead_of_running(sources: Sequence[str]) -> str:
+def _instead_of_running(sources: Sequence[str], is_workable: IsWorkable) -> str:
     """Return the command to suggest when a manager's configuration files cannot run as written."""
     paths = [Path(source) for source in sources]
     words = " ".join(map(argument, paths))
-    if translation_step(*paths):
+    if is_workable(sources, translate=True):
         return f"to translate the files instead, run:\n  outlast import {words} --out {unused_name('cluster', '.yaml')}"
     return f"to review the files without a lab, run:\n  outlast assess {words} --review-only"
 
 
-def _described(sources: Sequence[str]) -> list[Unreviewable]:
+def _described(sources: Sequence[str], is_workable: IsWorkable | None) -> list[Unreviewable]:
     """Describe what kind of files the sources are.
 
     If a source is only one part of a project, such as a template, describe the project around it.
     """
     paths = [Path(source) for source in sources]
     files = [path for path in paths if not path.is_dir()]
-    found = describe([*files, *(file for path in paths if path.is_dir() for file in _files_in(path))])
+    found = describe(
+        [*files, *(file for path in paths if path.is_dir() for file in _files_in(path))], is_workable
+    )
     # If a Compose file does not describe a cluster itself, the Dockerfiles and scripts beside it may.
     parts = read_repository(files).of(*_PARTS, *(() if found[0].is_deployment else ("compose",)))
     if not parts or len(files) < len(paths):
         return found
-    around = describe(list(dict.fromkeys([*files, *_files_in(_project_of(parts[0].path))])))
+    around = describe(list(dict.fromkeys([*files, *_files_in(_project_of(parts[0].path))])), is_workable)
     own = [item for item in around if item.file in files]
     whole = [
         item for item in around if item.kind in ("ansible", "helm", "compose") or not found[0].is_deployment
@@ -174,20 +200,24 @@ def _files_in(directory: Path) -> list[Path]:
         return []
 
 
-def _refusal(sources: Sequence[str], found: Sequence[Unreviewable]) -> ConfigError:
+def _refusal(
+    sources: Sequence[str], found: Sequence[Unreviewable], is_workable: IsWorkable | None
+) -> ConfigError:
     first = found[0]
     is_elsewhere = first.file is not None and first.file != Path(sources[0])
     return ConfigError(
         "expected the files of Patroni, repmgr or Pgpool-II, or the manifests of a PostgreSQL operator, "
         f"but found {first.summary}" + (f" ({first.file})" if is_elsewhere else ""),
         file=sources[0],
-        hint=_steps(found) if first.is_deployment else f"{_PASS_THEM}; or, {_steps(found)}",
+        hint=_steps(found, is_workable)
+        if first.is_deployment
+        else f"{_PASS_THEM}; or, {_steps(found, is_workable)}",
     )
 
 
-def _steps(found: Sequence[Unreviewable]) -> str:
+def _steps(found: Sequence[Unreviewable], is_workable: IsWorkable | None) -> str:
     first, others = found[0], [item for item in found[1:_STEPS_MAX] if item.is_deployment]
-    deployed = as_deployed_step(first.kind, first.file)
+    deployed = as_deployed_step(first.kind, first.file, is_workable)
     lines = [str(deployed), f"or, {first.next_step}"] if deployed else [str(first.next_step)]
     for item in others:
         lead = "or," if item.file == first.file else f"for {item.summary} ({item.file}),"

@@ -13,7 +13,7 @@ from outlast._internal.deployment.formats.unknown import as_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 
 _PLACEHOLDER: Final = re.compile(rf"{ANY_PLACEHOLDER.pattern}|<[\w .-]+>|\{{[\w.-]+\}}|\b__\w+__\b")
-_FREE_TEXT: Final = re.compile(r"command|cmd|callbacks|pre_promote|conninfo|(?i:password)|authkey|pg_hba")
+_FREE_TEXT: Final = re.compile(r"command|cmd|callbacks|pre_promote|conninfo|(?i:password)$|authkey|pg_hba")
 """Matches the keys whose text still means something if a part of it looks like a variable."""
 
 

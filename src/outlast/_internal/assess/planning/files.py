@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from outlast._internal.assess.planning.arguments import AssessArguments
+from outlast._internal.assess.planning.hints import is_workable
 from outlast._internal.assess.planning.listener import AssessmentListener
 from outlast._internal.assess.sources.assessed import read_assessed
 from outlast._internal.assess.sources.own_files import own_files, require_lab_for, review_for_lab
 from outlast._internal.base.interrupts import interruptible
 from outlast._internal.places.as_written.section import SYSTEM, facts_of
 from outlast._internal.results.history.review import ReviewItem
-from outlast._internal.review.next_steps import instead_of_translating, naming_next_steps
+from outlast._internal.review.next_steps import choice_of_cluster, instead_of_translating, naming_next_steps
 from outlast._internal.translate.assessed_cluster import AssessedCluster
 from outlast._internal.translate.evidence import ImportOptions
 
@@ -27,6 +28,8 @@ async def read_cluster(
     sources = arguments.sources
     with interruptible():
         found = own_files(sources)
+        if found and arguments.cluster is None and len(found.whole) > 1:
+            raise choice_of_cluster(found, is_workable, translate=arguments.translate)
         review = review_for_lab(
             found, arguments.ignore, arguments.cluster, translate=arguments.translate, rto_s=arguments.rto
         )
@@ -34,7 +37,7 @@ async def read_cluster(
     if found and review and review.has_manifests:
         require_lab_for(found, arguments.cluster)
     options = ImportOptions(arguments.system, arguments.nodes, arguments.cluster, arguments.overrides())
-    with naming_next_steps(sources, is_translating=True):
+    with naming_next_steps(sources, is_workable, is_translating=True):
         subject = await read_assessed(
             sources,
             options,
@@ -47,7 +50,7 @@ async def read_cluster(
     if subject.spec.system == SYSTEM:
         ignored = facts_of(subject.spec).get("ignore", ())
     else:
-        if not arguments.translate and (advice := instead_of_translating(sources)):
+        if not arguments.translate and (advice := instead_of_translating(sources, is_workable)):
             listener.warn(advice)
         if arguments.ignore and review is None:
             listener.warn(

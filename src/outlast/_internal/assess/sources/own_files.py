@@ -13,6 +13,7 @@ from outlast._internal.base.config.document import Document
 from outlast._internal.base.config.loader import PRESETS
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.discovery.file_names import is_other_material
+from outlast._internal.deployment.discovery.unreviewable import IsWorkable
 from outlast._internal.deployment.operators.cloudnative import CloudNativeCluster
 from outlast._internal.deployment.operators.cluster import OperatedCluster
 from outlast._internal.deployment.stack.clusters import UserCluster, UserClusters, find_clusters
@@ -35,7 +36,11 @@ RUN_AS_WRITTEN: Final = (
 
 
 def review_of(
-    sources: Sequence[str], ignore: Sequence[str] = (), cluster: str | None = None, rto_s: float | None = None
+    sources: Sequence[str],
+    ignore: Sequence[str] = (),
+    cluster: str | None = None,
+    rto_s: float | None = None,
+    is_workable: IsWorkable | None = None,
 ) -> FileReviews | None:
     """Return the review of the configuration files and operator manifests in `sources`. Raises ConfigError.
 
@@ -50,7 +55,7 @@ def review_of(
     has_manifests = found.manifests.clusters or found.manifests.errors
     if not (found.clusters or found.strays.files or found.strays.unreadable or has_manifests):
         return None
-    review = review_found(found, ignore, cluster, rto_s)
+    review = review_found(found, ignore, cluster, rto_s, is_workable)
     has_only_templates = not review.clusters and any(item.rule == "not-rendered" for item in review.items)
     # Unrendered templates cannot be reviewed. If no cluster was found besides them, the review covers only a few
     # other files. A result without errors is then dropped, because it would suggest that the templates passed too.

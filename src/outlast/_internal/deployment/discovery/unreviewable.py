@@ -2,11 +2,26 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import Final, Protocol
 
 SINGLE_SERVER: Final = "single-server"
+
+
+class IsWorkable(Protocol):
+    """The planner's judgement of an ``outlast assess`` command. Without one, hints recommend no lab."""
+
+    def __call__(
+        self,
+        sources: Sequence[str],
+        *,
+        compose: Sequence[str] = (),
+        cluster: str | None = None,
+        translate: bool = False,
+    ) -> bool:
+        """Return whether the command with these arguments has a plan that can run."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -189,6 +189,17 @@ class UserClusters:
         root = Path(stray.listed.root).resolve()
         return any(Path(path).resolve().is_relative_to(root) for path in paths)
 
+    def choice_error(self, name: str, options: str = "") -> ConfigError:
+        """Return the error that asks for one of the clusters, with a command for the one called `name`."""
+        names = [cluster.name for cluster in self.whole]
+        return ConfigError(
+            f"a lab runs one cluster, but the files describe {len(names)}: {', '.join(names)}",
+            file=self.arguments[0],
+            hint=f"choose one: outlast assess {join(self.arguments)} --cluster {quote(name)}{options}\n"
+            "for other commands, name its directory, or a cluster file with the lines "
+            f"'files: [{', '.join(self.arguments)}]' and 'stack: {{cluster: {name}}}'",
+        )
+
     def chosen(self, name: str | None) -> UserCluster:
         """Return the cluster for a lab. Raises ConfigError unless there is exactly one."""
         clusters = self.whole if name is None else self.require(name)
@@ -199,14 +210,7 @@ class UserClusters:
                 hint=TRANSLATE,
             )
         if len(clusters) > 1:
-            names, first = ", ".join(cluster.name for cluster in clusters), clusters[0].name
-            raise ConfigError(
-                f"a lab runs one cluster, but the files describe {len(clusters)}: {names}",
-                file=self.arguments[0],
-                hint=f"choose one: outlast assess {join(self.arguments)} --cluster {quote(first)}\n"
-                "for other commands, name its directory, or a cluster file with the lines "
-                f"'files: [{', '.join(self.arguments)}]' and 'stack: {{cluster: {first}}}'",
-            )
+            raise replace(self, clusters=clusters).choice_error(clusters[0].name)
         self._check_manager(clusters)
         check_live_settings(clusters)
         return clusters[0]

@@ -12,6 +12,7 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.wording import plural
 from outlast._internal.deployment.discovery.file_names import is_other_material
 from outlast._internal.deployment.discovery.files import FoundFile
+from outlast._internal.deployment.discovery.unreviewable import IsWorkable
 from outlast._internal.deployment.formats.settings import Edit, FileSetting
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
@@ -94,7 +95,11 @@ def review_clusters(
 
 
 def review_found(
-    found: UserClusters, ignore: Collection[str] = (), cluster: str | None = None, rto_s: float | None = None
+    found: UserClusters,
+    ignore: Collection[str] = (),
+    cluster: str | None = None,
+    rto_s: float | None = None,
+    is_workable: IsWorkable | None = None,
 ) -> FileReviews:
     """Return the review of the clusters in `found`. See ``review_clusters`` for the arguments. Raises ConfigError."""
     clusters: list[ReviewedCluster] = []
@@ -122,7 +127,7 @@ def review_found(
         items.append(item_of(NO_MANAGER, nowhere, Deployment(Stack(""))))
     if cluster is None:
         items += [*_syntax_errors(manifests), *_skipped(found)]
-        rest = Deployment(Stack(""), unreviewable=unreviewable_beside(found))
+        rest = Deployment(Stack(""), unreviewable=unreviewable_beside(found, is_workable))
         items += [item_of(check_rendered.rule, problem, rest) for problem in check_rendered.find(rest)]
     if found.clusters and not is_only_operated:
         reported = {item.file for item in items} | {file for reviewed in clusters for file in reviewed.files}
@@ -153,8 +158,10 @@ def _skipped(found: UserClusters) -> list[ReviewItem]:
     """Return a note for each file that no service reads, and one for all fragments of clusters."""
     reasons = dict(found.strays.unread)
     if files := found.fragment_files:
-        reasons[files[0]] = f"{plural(len(files), 'fragment')} of a cluster, as in this file"
-    return _not_reviewed(reasons)
+        reasons[files[0]] = (
+            f"{plural(len(files), 'fragment')} of a cluster, such as this; pass one alone to review it"
+        )
+    return [replace(item, consequence="", correction="") for item in _not_reviewed(reasons)]
 
 
 def _not_reviewed(reasons: Mapping[str, str]) -> list[ReviewItem]:

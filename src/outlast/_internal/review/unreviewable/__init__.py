@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
+from outlast._internal.deployment.discovery.unreviewable import IsWorkable
 from outlast._internal.deployment.discovery.unreviewable import Unreviewable as Unreviewable
 from outlast._internal.review.unreviewable.ansible import find_ansible
 from outlast._internal.review.unreviewable.compose import find_compose
@@ -16,22 +17,26 @@ from outlast._internal.review.unreviewable.provisioning import find_provisioning
 from outlast._internal.review.unreviewable.repository import RepositoryFiles, read_repository
 
 
-def describe(paths: Sequence[Path]) -> list[Unreviewable]:
+def describe(paths: Sequence[Path], is_workable: IsWorkable | None) -> list[Unreviewable]:
     """Describe what the files contain when they have no cluster that can be reviewed. The most useful result is first.
 
     The list is never empty.
     """
     repository = read_repository(paths)
-    return _deployments_in(repository) or [last_resort(repository)]
+    return _deployments_in(repository, is_workable) or [last_resort(repository, is_workable)]
 
 
-def describe_deployments(paths: Sequence[Path]) -> list[Unreviewable]:
+def describe_deployments(paths: Sequence[Path], is_workable: IsWorkable | None = None) -> list[Unreviewable]:
     """Like ``describe``, but without the fallback for files that deploy no cluster. The list may be empty."""
-    return [item for item in _deployments_in(read_repository(paths)) if item.is_deployment]
+    return [item for item in _deployments_in(read_repository(paths), is_workable) if item.is_deployment]
 
 
-def _deployments_in(repository: RepositoryFiles) -> list[Unreviewable]:
-    found = [*find_ansible(repository), *find_kubernetes(repository), *find_compose(repository)]
+def _deployments_in(repository: RepositoryFiles, is_workable: IsWorkable | None) -> list[Unreviewable]:
+    found = [
+        *find_ansible(repository, is_workable),
+        *find_kubernetes(repository, is_workable),
+        *find_compose(repository, is_workable),
+    ]
     singles = [item for item in found if not item.is_deployment]
     # If Ansible, Kubernetes or Compose was found, templates and scripts are assumed to belong to that tool.
     found = [item for item in found if item.is_deployment] or find_provisioning(repository)

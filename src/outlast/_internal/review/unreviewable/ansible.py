@@ -8,7 +8,7 @@ from typing import Final
 
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.base.errors import ConfigError
-from outlast._internal.deployment.discovery.unreviewable import NextStep, Unreviewable
+from outlast._internal.deployment.discovery.unreviewable import IsWorkable, NextStep, Unreviewable
 from outlast._internal.deployment.formats.ansible import Inventory
 from outlast._internal.review.unreviewable.repository import (
     PATRONI,
@@ -46,7 +46,7 @@ _HOST_NAME: Final = re.compile(r"(?!localhost$|127\.)\w[\w.-]*", re.ASCII)
 _USER_NAME: Final = re.compile(r"\w[\w.-]*", re.ASCII)
 
 
-def find_ansible(repository: RepositoryFiles) -> list[Unreviewable]:
+def find_ansible(repository: RepositoryFiles, is_workable: IsWorkable | None) -> list[Unreviewable]:
     """Describe what the repository's Ansible files deploy, and suggest what to run next.
 
     There may be several results, because each inventory can lead to a different command.
@@ -55,7 +55,7 @@ def find_ansible(repository: RepositoryFiles) -> list[Unreviewable]:
     if not own:
         return []
     templates = [file for file in repository.of("template") if file.configures]
-    if translatable := list(_translatable(repository, has_templates=bool(templates))):
+    if translatable := list(_translatable(repository, is_workable, has_templates=bool(templates))):
         return translatable
     if not repository.of("playbook", "tasks"):
         return _variables_alone(repository)
@@ -85,7 +85,9 @@ def _in_use(files: Sequence[RepositoryFile]) -> list[RepositoryFile]:
     ]
 
 
-def _translatable(repository: RepositoryFiles, *, has_templates: bool) -> Iterator[Unreviewable]:
+def _translatable(
+    repository: RepositoryFiles, is_workable: IsWorkable | None, *, has_templates: bool
+) -> Iterator[Unreviewable]:
     """Describe the first few Autobase or Pigsty inventories, if Outlast can translate them into cluster files.
 
     If the repository has no inventory files and no task files, try to translate its variable files instead.
@@ -99,7 +101,7 @@ def _translatable(repository: RepositoryFiles, *, has_templates: bool) -> Iterat
         candidates = repository.of("variables")
     for kind, pattern in _KNOWN_ROLES.items():
         for file in [file for file in candidates if file.has(pattern)][:TRIALS_MAX]:
-            if step := translation_step(file.path):
+            if step := translation_step(file.path, is_workable):
                 what = "an inventory" if file.role == "inventory" else "variables"
                 yield Unreviewable(kind, file.path, f"{what} for {kind.capitalize()}", step)
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from outlast._internal.base.config.importers.base import Source, merged
 from outlast._internal.base.errors import ConfigError
-from outlast._internal.deployment.discovery.unreviewable import NextStep, Unreviewable
+from outlast._internal.deployment.discovery.unreviewable import IsWorkable, NextStep, Unreviewable
 from outlast._internal.review.unreviewable.repository import (
     PATRONI,
     RepositoryFile,
@@ -30,7 +30,7 @@ _OTHER_SERVICE: Final = re.compile(
 )
 
 
-def find_compose(repository: RepositoryFiles) -> Iterator[Unreviewable]:
+def find_compose(repository: RepositoryFiles, is_workable: IsWorkable | None) -> Iterator[Unreviewable]:
     """Describe up to ``TRIALS_MAX`` Compose projects that run a PostgreSQL cluster, once per suggested command."""
     projects = [file for file in repository.of("compose") if ".override." not in file.path.name]
     projects.sort(key=lambda file: file.rank)
@@ -47,7 +47,10 @@ def find_compose(repository: RepositoryFiles) -> Iterator[Unreviewable]:
         means = "a script or a template" if is_generated else "variables or its images"
         summary = f"a Compose project that configures {manager or 'PostgreSQL'} with {means}"
         holds_settings = is_generated or project.has(r"\b(PATRONI|SPILO|REPMGR|PGPOOL)_[A-Z]")
-        steps = [translation_step(project.path), _review_step(project, manager, startup) if manager else None]
+        steps = [
+            translation_step(project.path, is_workable),
+            _review_step(project, manager, startup) if manager else None,
+        ]
         for step in [step for step in steps if step] or [_attach_step(project)]:
             yield Unreviewable("compose", project.path, summary, step, holds_settings)
 

@@ -8,7 +8,12 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Final
 
-from outlast._internal.deployment.discovery.unreviewable import SINGLE_SERVER, NextStep, Unreviewable
+from outlast._internal.deployment.discovery.unreviewable import (
+    SINGLE_SERVER,
+    IsWorkable,
+    NextStep,
+    Unreviewable,
+)
 from outlast._internal.deployment.operators.cloudnative import CloudNativeCluster
 from outlast._internal.deployment.operators.cluster import OperatedCluster
 from outlast._internal.deployment.operators.kinds import cluster_type_in, may_be_template
@@ -35,7 +40,7 @@ _SCOPE: Final = re.compile(rf"name:[ \t]*(?:PATRONI_)?SCOPE\s+value:{_NAME}", re
 _LABEL: Final = re.compile(rf"^[ \t]+cluster-name:{_NAME}", re.MULTILINE)
 
 
-def find_kubernetes(repository: RepositoryFiles) -> Iterator[Unreviewable]:
+def find_kubernetes(repository: RepositoryFiles, is_workable: IsWorkable | None) -> Iterator[Unreviewable]:
     """Yield the first few charts, files of values and manifests that deploy a PostgreSQL cluster."""
     in_charts: set[RepositoryFile] = set()
     charts: dict[RepositoryFile, list[RepositoryFile]] = {}
@@ -44,13 +49,15 @@ def find_kubernetes(repository: RepositoryFiles) -> Iterator[Unreviewable]:
             charts[chart] = [file for file in repository.below(chart.path.parent) if file.role != "document"]
             in_charts.update(charts[chart])
     ranked = sorted(charts, key=lambda chart: _rank_of_chart(charts[chart]))
-    yield from islice(filter(None, (_chart(chart, charts[chart]) for chart in ranked)), TRIALS_MAX)
+    yield from islice(
+        filter(None, (_chart(chart, charts[chart], is_workable) for chart in ranked)), TRIALS_MAX
+    )
     outside = [file for file in repository.of("manifest", "values", "template") if file not in in_charts]
     outside = [file for file in outside if file.role != "template" or _operator_of(file)]
     relevant = [file for file in outside if file.mentions or re.search("(?i)postgres|cloudnative", file.text)]
     relevant.sort(key=lambda file: (not _operator_of(file), file.rank))
     for file in [file for file in relevant if _operator_of(file) or _has_values(file)][:TRIALS_MAX]:
-        if found := _release(file):
+        if found := _release(file, is_workable):
             yield found
     startup = repository.of("script", "dockerfile")
     for file in [file for file in relevant if file.mentions and _WORKLOAD.search(file.text)][:TRIALS_MAX]:
@@ -66,7 +73,9 @@ def _single_server(file: RepositoryFile) -> Unreviewable:
     return Unreviewable(SINGLE_SERVER, file.path, summary, step, holds_settings=False)
 
 
-def _chart(chart: RepositoryFile, files: Sequence[RepositoryFile]) -> Unreviewable | None:
+def _chart(
+    chart: RepositoryFile, files: Sequence[RepositoryFile], is_workable: IsWorkable | None
+) -> Unreviewable | None:
     directory = chart.path.parent
     if operator := next(filter(None, map(_operator_of, files)), None):
         command = f"helm template {argument(directory)} | {REVIEW_INPUT}"
@@ -80,7 +89,9 @@ def _chart(chart: RepositoryFile, files: Sequence[RepositoryFile]) -> Unreviewab
     values = next((file for file in files if file.path == directory / "values.yaml"), None)
     if values and values.has("^postgresql:") and not any(file.replicates for file in files):
         return _single_server(chart)
-    step = translation_step(values.path) if values and "postgres" in values.text.lower() else None
+    step = (
+        translation_step(values.path, is_workable) if values and "postgres" in values.text.lower() else None
+    )
     if not step and not manager:
         return None
     if not step and manager != PATRONI:
@@ -93,20 +104,22 @@ def _chart(chart: RepositoryFile, files: Sequence[RepositoryFile]) -> Unreviewab
     return Unreviewable("helm", chart.path, summary, step or _attach_step("", ""))
 
 
-def _release(file: RepositoryFile) -> Unreviewable | None:
+def _release(file: RepositoryFile, is_workable: IsWorkable | None) -> Unreviewable | None:
     """Describe an operator's resource, or a chart's values. Return None for the values of an unrelated chart."""
     if operator := _operator_of(file):
         summary = f"a cluster of {operator.OPERATOR}"
         if file.role == "template" or may_be_template(file.text):
             return Unreviewable("operator", file.path, f"a template of {summary}", live_step(operator))
         review = NextStep("to review it", f"outlast assess {argument(file.path)} --review-only")
-        return Unreviewable("operator", file.path, summary, translation_step(file.path) or review)
+        return Unreviewable(
+            "operator", file.path, summary, translation_step(file.path, is_workable) or review
+        )
     if file.has(_CLOUDNATIVE_CHART) and file.has("cloudnative-pg|cnpg"):
         summary = "a release of CloudNativePG's chart for a cluster"
         return Unreviewable("helm", file.path, summary, live_step(CloudNativeCluster))
     if file.has(r"^ *architecture: *standalone") and not file.replicates:
         return _single_server(file)
-    step = translation_step(file.path)
+    step = translation_step(file.path, is_workable)
     manager = manager_of([file])
     if not step and not manager:
         return None

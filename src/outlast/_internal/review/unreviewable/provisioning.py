@@ -11,7 +11,7 @@ from itertools import islice
 from typing import Final
 
 from outlast._internal.base.config.formats.templates import placeholder_in
-from outlast._internal.deployment.discovery.unreviewable import NextStep, Unreviewable
+from outlast._internal.deployment.discovery.unreviewable import IsWorkable, NextStep, Unreviewable
 from outlast._internal.deployment.operators.kinds import CLUSTER_TYPES
 from outlast._internal.review.unreviewable.kubernetes import live_step
 from outlast._internal.review.unreviewable.repository import (
@@ -109,12 +109,12 @@ def _tool(repository: RepositoryFiles, manager: str, first: RepositoryFile) -> t
     return "template", f"{syntax} template for {manager}", collect_step("from the hosts that use it")
 
 
-def last_resort(repository: RepositoryFiles) -> Unreviewable:
+def last_resort(repository: RepositoryFiles, is_workable: IsWorkable | None) -> Unreviewable:
     """Return a fallback description for files that deploy no cluster manager."""
     step = collect_step("from a running cluster")
     for what, pattern in _OTHER_SETTINGS.items():
         if file := next((file for file in repository.of("") if file.has(pattern)), None):
-            step = translation_step(file.path) or step
+            step = translation_step(file.path, is_workable) or step
             return Unreviewable("no-manager", file.path, f"only {what}", step, holds_settings=False)
     if repository.files and all(file.role == "manifest" for file in repository.files):
         summary = "only manifests without a cluster of CloudNativePG, or of Zalando's, Crunchy's or Percona's operator"

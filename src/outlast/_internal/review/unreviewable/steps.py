@@ -9,16 +9,17 @@ import os
 import re
 import shlex
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
 from typing import Final
 
-from outlast._internal.deployment.discovery.unreviewable import NextStep
+from outlast._internal.deployment.discovery.unreviewable import IsWorkable, NextStep
 from outlast._internal.review.unreviewable.repository import PATRONI, PGPOOL, REPMGR
 
 REVIEW_INPUT: Final = "outlast assess - --review-only"
 TRIALS_MAX: Final = 5
-"""The maximum number of files of one kind to examine, because each may need a trial import."""
+"""The maximum number of files of one kind to examine, because each may need a trial plan."""
 
 _DEPLOY_TO_HOSTS: Final = (
     *("ansible", "autobase", "pigsty", "puppet", "salt", "chef"),
@@ -50,14 +51,33 @@ def unused_name(stem: str, suffix: str = "") -> str:
     return next(name for name in names if not os.path.lexists(name))
 
 
-def as_deployed_step(kind: str, file: Path | None) -> NextStep | None:
+@dataclass(frozen=True, slots=True)
+class LabCandidate:
+    """An ``outlast assess`` command that a hint would like to recommend."""
+
+    purpose: str
+    sources: Sequence[Path] = ()
+    compose: Sequence[Path] = ()
+
+    def step(self, is_workable: IsWorkable | None) -> NextStep | None:
+        """Return the command as a suggestion, or None unless it has a workable plan."""
+        sources, compose = list(map(argument, self.sources)), list(map(argument, self.compose))
+        if not is_workable or not is_workable(
+            shlex.split(" ".join(sources)), compose=list(map(str, self.compose))
+        ):
+            return None
+        words = [*sources, *(f"--compose {file}" for file in compose)]
+        return NextStep(self.purpose, f"outlast assess {' '.join(words)}")
+
+
+def as_deployed_step(kind: str, file: Path | None, is_workable: IsWorkable | None) -> NextStep | None:
     """Suggest a command that tests the cluster as the user's deployment tool builds it.
 
     ``kind`` names the tool, such as ``ansible``. Return None if there is no such command for it.
     """
     if kind == "compose" and file:
         purpose = "to test a scratch copy with your own images and entrypoints"
-        return NextStep(purpose, f"outlast assess --compose {argument(file)}")
+        return LabCandidate(purpose, compose=(file,)).step(is_workable)
     if kind not in _DEPLOY_TO_HOSTS:
         return None
     return NextStep(
@@ -67,14 +87,9 @@ def as_deployed_step(kind: str, file: Path | None) -> NextStep | None:
     )
 
 
-def translation_step(*files: Path) -> NextStep | None:
-    """Suggest a command that imports ``files`` and tests the result in a lab. Return None if the import fails."""
-    # Imported here, because the importers are slow to load.
-    from outlast._internal.review.unreviewable.translation import can_translate
-
-    if not can_translate([str(file) for file in files]):
-        return None
-    return NextStep("to test a translation in a lab", f"outlast assess {' '.join(map(argument, files))}")
+def translation_step(file: Path, is_workable: IsWorkable | None) -> NextStep | None:
+    """Suggest a command that imports a file and tests the result in a lab, if that command works."""
+    return LabCandidate("to test a translation in a lab", (file,)).step(is_workable)
 
 
 def collect_step(when: str, hosts: Sequence[str] = ()) -> NextStep:

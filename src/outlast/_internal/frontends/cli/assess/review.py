@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from outlast._internal.assess.planning.hints import is_workable
 from outlast._internal.assess.sources.attached_argument import attached_by
 from outlast._internal.assess.sources.own_files import review_of
 from outlast._internal.base.config.document import BYTES_MAX
@@ -44,7 +45,7 @@ def required_review(
             raise ConfigError("no such file or directory", file=source)
     if STANDARD_STREAM in sources:
         return _review_with_input(sources, ignore, cluster, rto_s)
-    if (review := review_of(sources, ignore, cluster, rto_s)) is None:
+    if (review := review_of(sources, ignore, cluster, rto_s, is_workable)) is None:
         if len(sources) == 1 and (is_cluster_file(sources[0]) or attached_by(sources[0])):
             raise ConfigError(
                 "this cluster file lists no files to review",
@@ -52,7 +53,7 @@ def required_review(
                 hint="pass the programs' own files, such as patroni.yml; or, to test it in a lab, run:\n"
                 f"  outlast assess {argument(Path(sources[0]))}",
             )
-        raise nothing_to_review(sources)
+        raise nothing_to_review(sources, is_workable)
     return review
 
 

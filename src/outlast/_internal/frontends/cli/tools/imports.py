@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from outlast._internal.assess.planning.hints import is_workable
 from outlast._internal.base.config import to_document
 from outlast._internal.base.config.importers.base import Action, At, ImportNote
 from outlast._internal.base.config.importers.registry import IMPORTERS
@@ -81,7 +82,7 @@ def import_(
     if stated.pop("accept_differences"):
         stated["settings"] += ("accept_differences=on",)
     options = ImportOptions(nodes=nodes, **stated)
-    with naming_next_steps(files, is_translating=True):
+    with naming_next_steps(files, is_workable, is_translating=True):
         imported = checked(import_files(files, ThisMachine(), format_=format_, options=options), files)
     text = cluster_text(imported, files)
     if out_file is not None:
@@ -98,7 +99,7 @@ def import_(
 
 
 def _save_hosts(files: tuple[str, ...], directory: str, *, as_json: bool) -> None:
-    with naming_next_steps(files, is_translating=False):
+    with naming_next_steps(files, is_workable, is_translating=False):
         stack = place(files)
     save(stack, directory)
     # note_gaps also lowers settings to fit the lab. Call it after saving, so that the files are saved unchanged.

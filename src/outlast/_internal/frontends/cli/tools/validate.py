@@ -103,9 +103,10 @@ def _loaded(file: str, overrides: Sequence[str]) -> tuple[ClusterSpec, ...] | Dr
         return load_any(file, overrides)
     except ConfigError as error:
         # Imported here, because it loads all the importers, which is slow.
+        from outlast._internal.assess.planning.hints import is_workable
         from outlast._internal.review.next_steps import with_next_steps
 
-        raise with_next_steps(error, [file], is_translating=False) from None
+        raise with_next_steps(error, [file], is_workable, is_translating=False) from None
 
 
 def _drill(file: str, options: ValidateOptions, overrides: Sequence[str]) -> tuple[dict[str, JSON], str]:

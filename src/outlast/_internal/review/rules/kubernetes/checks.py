@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast._internal.deployment.formats.unknown import UnknownValueError
+from outlast._internal.deployment.formats.unknown import UnknownValueError, skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.operators.cloudnative import CloudNativeCluster
 from outlast._internal.deployment.operators.cluster import OperatedCluster
@@ -35,7 +35,7 @@ class ManifestCheck:
     def __call__(self, deployment: Deployment) -> Iterator[Problem]:
         """Yield the check's problems. The operator's advice supplies default values for their message placeholders."""
         if cluster := deployment.operated:
-            with suppress(UnknownValueError, WrongTypeError):  # the rules in reading.py report these
+            with skipping_unknown, suppress(WrongTypeError):  # the rules in reading.py report these
                 for problem in self.find(cluster):
                     words = {**cluster.ADVICE, **problem.words}
                     is_certain = problem.is_certain and not cluster.values.is_fragment

@@ -76,9 +76,11 @@ def check_shared_address(deployment: Deployment) -> Iterator[Problem]:
         fix = _set(address.connect, f"{address.own_host}:{address.written_port}")
         yield Problem(address.connect, {"other": address.twin.file if address.twin else ""}, fix)
     named = {node.label: node for node in deployment.patroni.nodes}
+    # Containers that share a file count once, because an entrypoint may rewrite its address for each of them.
+    by_line = {(node.address.connect.file, node.address.connect.line): node for node in named.values()}
     yield from repeated(
         replace(node.address.connect, value=f"{node.host}:{node.port}")
-        for node in named.values()
+        for node in by_line.values()
         if node.host not in ("", "localhost")
     )
 
