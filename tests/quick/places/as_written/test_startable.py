@@ -11,13 +11,14 @@ from outlast._internal.places.as_written.reading.reader import read_stack
 from outlast._internal.places.as_written.software.newer_settings import (
     leave_out_foreign_parameters,
     leave_out_newer_settings,
+    leave_out_old_pgpool_settings,
 )
 from outlast._internal.places.as_written.startup.obstacles import require_backends, require_dcs
 
 POOL = "listen_addresses = '*'\nbackend_hostname0 = 'north'\nbackend_hostname1 = 'south'\n"
 SERVERS = """\
 services:
-  north: {image: "postgres:14"}
+  north: {image: "postgres:14", command: postgres -c fsync=off}
   south: {image: "postgres:14"}
   pool: {image: pgpool, volumes: [./pgpool.conf:/etc/pgpool.conf]}
 """
@@ -59,6 +60,7 @@ def test_the_servers_of_a_pgpool_project_become_its_nodes(read):
     stack = read({"compose.yml": SERVERS, "pgpool.conf": POOL})
     assert [service.host.name for service in running(stack, "postgres")] == ["north", "south"]
     assert (version_of(stack), [name for name, _, _ in decisive(stack)]) == (14, ["compose.yml"])
+    assert "fsync = " in stack.hosts[0].text("/var/lib/postgresql/14/main/postgresql.auto.conf")
 
 
 @pytest.mark.parametrize(
@@ -105,3 +107,15 @@ def test_only_the_parameters_that_your_postgresql_accepts_are_left_out(read):
     conf = "data_directory = '/var/lib/postgresql/14/main'\nstats_temp_directory = '/tmp'\nwal_keep_segments = 9\n"
     stack = read({"pgpool.conf": POOL, "postgresql.conf": conf})
     assert {gap.yours for gap in leave_out_foreign_parameters(stack, 15)} == {"stats_temp_directory"}
+
+
+def test_a_proxy_in_http_mode_is_refused(read):
+    stack = read({"p.yml": node(), "haproxy.cfg": f"defaults\n  mode http\n{HAPROXY}"})
+    with pytest.raises(ConfigError, match="port 5000 is in HTTP mode"):
+        require_backends(stack, "host=haproxy1 port=5000")
+
+
+@pytest.mark.parametrize(("switch", "names"), [("off", ["wd_port"]), ("on", [])])
+def test_the_port_of_an_old_watchdog_is_left_out_only_if_that_is_off(read, switch, names):
+    (service,) = running(read({"pgpool.conf": f"{POOL}use_watchdog = {switch}\nwd_port = 9000\n"}), "pgpool")
+    assert [gap.yours for gap in leave_out_old_pgpool_settings(service, "")] == names

@@ -8,10 +8,12 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from itertools import pairwise
 from shlex import quote
 from typing import Final
 
 from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.shell import split_words
 from outlast._internal.deployment.formats.addresses import host_and_port, is_address
 from outlast._internal.deployment.hosts import HostFile
 from outlast._internal.deployment.loose.files import LooseFile
@@ -73,6 +75,15 @@ def prepare_servers(site: LooseSite, servers: Sequence[Container]) -> None:
         "the lab does not run them, and sets up replication itself",
         decisive=True,
     )
+
+
+def server_options(server: Container) -> dict[str, str]:
+    """Return the ``-c`` options in a server's command, except those that say where its files are."""
+    words = [word for part in server.command for word in split_words(part.text)]
+    stated = [
+        word.partition("=") for flag, word in pairwise(words) if flag == "-c" and re.match(r"[a-z_.]+=", word)
+    ]
+    return {name: value for name, _, value in stated if not name.endswith(("_file", "data_directory"))}
 
 
 def require_same_servers(site: LooseSite) -> None:

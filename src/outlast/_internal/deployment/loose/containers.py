@@ -27,6 +27,7 @@ from outlast._internal.deployment.loose.addressed_project import (
     is_for_one_machine,
     prepare_machines,
     prepare_servers,
+    server_options,
 )
 from outlast._internal.deployment.loose.files import TRANSLATE, LooseFile
 from outlast._internal.deployment.loose.site import LooseSite, ServerContainer, enable
@@ -104,7 +105,8 @@ def _prepare_without_patroni(site: LooseSite, members: Sequence[Classified]) -> 
             _note_left_out(site, member)
     for server in servers:
         files = [file for _, file in _files(site, server)]
-        site.servers.append(ServerContainer(server.name, server.hosts, files, "".join(_versions(server)[:1])))
+        version, options = "".join(_versions(server)[:1]), server_options(server)
+        site.servers.append(ServerContainer(server.name, server.hosts, files, version, options))
     if servers:
         prepare_servers(site, servers)
 

@@ -117,6 +117,9 @@ class _ServerSetup:
         """Put the user's PostgreSQL files on the host, and generate the missing ones."""
         site, host, file = self.site, self.host, self.file
         self._configure()
+        if (server := site.server_of(host)) and server.options:
+            lines = [with_assignment("", name, value) for name, value in server.options.items()]
+            host.supply(f"{self.data}/postgresql.auto.conf", "\n".join(lines))
         for script in (file.settings.get("recovery_1st_stage_command"), "pgpool_remote_start"):
             if found := site.pick(host, [file for file in site.files if file.path.name == script]):
                 site.put(host, f"{self.data}/{script}", found)

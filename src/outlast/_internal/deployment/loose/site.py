@@ -12,6 +12,7 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 from itertools import islice
+from pathlib import Path
 from typing import Final, NamedTuple
 
 from outlast._internal.deployment.commands import significant_lines
@@ -38,12 +39,16 @@ class _HostRule(NamedTuple):
 
 
 class ServerContainer(NamedTuple):
-    """A Compose service that runs PostgreSQL without Patroni. `version` is its major version, or ""."""
+    """A Compose service that runs PostgreSQL without Patroni.
+
+    `version` is its major version, or "". `options` are the parameters on its command line.
+    """
 
     name: str
     hosts: set[str]
     files: list[LooseFile]
     version: str
+    options: dict[str, str]
 
 
 def _host_rule(rule: HbaRule) -> _HostRule | None:
@@ -94,6 +99,7 @@ class LooseSite:
         self.subnet: IPv4Network | None = None
         self.placed: set[str] = set()
         self._labels: dict[str, set[str]] = {}
+        self._directories: dict[str, Path] = {}
         self.top = os.path.commonpath([file.path.absolute().parent for file in files])
         ordered = self.of("patroni", PATRONI_FRAGMENT, "repmgr") + files
         self._written = remote(
@@ -215,6 +221,7 @@ class LooseSite:
         self.stack.names |= {
             name: host.address for name in names if _NAME.fullmatch(name) and not self.find(name)
         }
+        self._directories[host.name] = file.path.parent
         others = [self._words(other) for other in self.of(file.kind) if other.file is not file.file]
         self._labels[host.name] = self._words(file).difference(*others) if others else set()
         return host
@@ -343,14 +350,15 @@ class LooseSite:
         if server := self.server_of(host):
             files = [file for file in files if file in server.files] or files
         words = self._words_for(host) | (self._words(beside) if beside else set())
-        if host in self.nodes:
-            words |= {"primary", "master"} if host is self.nodes[0] else {"standby", "replica", "slave"}
+        roles = {"primary", "master"} if host in self.nodes[:1] else {"standby", "replica", "slave"}
         scores = {
             file: (
                 host in self.owners(file),
                 not self.owners(file),
                 len(words & self._words(file)),
                 host.address in file.find(ADDRESS.pattern),
+                file.path.parent == self._directories.get(host.name),
+                host in self.nodes and bool(roles & self._words(file)),
             )
             for file in files
         }

@@ -81,7 +81,12 @@ from outlast._internal.places.as_written.software.patroni_changes import is_usab
 from outlast._internal.places.as_written.software.postgres_features import provide_features, require_features
 from outlast._internal.places.as_written.software.upgrade import patroni_upgrade
 from outlast._internal.places.as_written.startup.installation import Installation
-from outlast._internal.places.as_written.startup.obstacles import require_backends, require_dcs
+from outlast._internal.places.as_written.startup.obstacles import (
+    require_backends,
+    require_current_repmgr,
+    require_dcs,
+)
+from outlast._internal.places.as_written.startup.rehearsal import Rehearsal
 from outlast._internal.postgres.builds.clients import lab_build
 from outlast._internal.postgres.builds.extensions import require_extensions, with_extensions
 from outlast._internal.postgres.builds.fetch_consent import until_fetch
@@ -206,8 +211,8 @@ class AsWrittenSystem(System[StackCluster]):
             plan = LabPlan(spec.subnet, visible=[*build_folders(spec), *hidden_folders()])
             async with lifecycle.empty_lab(spec.runtime, name, plan) as lab:
                 write_spec(lab.folder, spec)
-                _, installation = await self._make_hosts(lab, spec, _ignore)
-                await installation.rehearse(deadline_s)
+                cluster, stack, postgres = await self._make_hosts(lab, spec)
+                await Rehearsal(cluster, stack, postgres, _ignore).run_until(deadline_s)
 
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
         """Fetch the PostgreSQL and Patroni that the user's hosts run, if the user allows that.
@@ -217,6 +222,7 @@ class AsWrittenSystem(System[StackCluster]):
         if self.illegal(spec):
             return spec
         stack = stack_of(spec)
+        require_current_repmgr(stack)
         require_dcs(stack)
         require_backends(stack, facts_of(spec)["entry"])
         programs.require_programs(stack, spec.bin)
@@ -380,15 +386,13 @@ class AsWrittenSystem(System[StackCluster]):
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> StackCluster:
         """Create the hosts, and return once the cluster is healthy and accepts writes at the clients' address."""
-        cluster, installation = await self._make_hosts(lab, spec, progress)
+        cluster, stack, postgres = await self._make_hosts(lab, spec)
         await _publish_entry(cluster)
-        await installation.run()
+        await Installation(cluster, stack, postgres, progress).run()
         return cluster
 
-    async def _make_hosts(
-        self, lab: Lab, spec: ClusterSpec, progress: Progress
-    ) -> tuple[StackCluster, Installation]:
-        """Create the hosts, powered off. Return their cluster, and the installation that will start it."""
+    async def _make_hosts(self, lab: Lab, spec: ClusterSpec) -> tuple[StackCluster, Stack, PostgresInstall]:
+        """Create the hosts, powered off. Return their cluster, their files and their PostgreSQL."""
         stack = stack_of(spec)
         postgres = self.postgres(spec)
         chosen = LabPrograms(spec, stack, postgres)
@@ -402,8 +406,7 @@ class AsWrittenSystem(System[StackCluster]):
                 await lab.hosts[host.name].put(f"files/{Path(path).name}", host.files[path].content)
         for node in spec.nodes:
             await publish(lab, spec, self.ports(spec), node)
-        cluster = self.attach(lab, spec)
-        return cluster, Installation(cluster, stack, postgres, progress)
+        return self.attach(lab, spec), stack, postgres
 
     async def populate(self, cluster: StackCluster, progress: Progress) -> None:
         """Load the dataset."""

@@ -42,7 +42,7 @@ async def may_fetch(question: str) -> bool:
     there is no way to ask. Raises ConfigError if the variable has an invalid value.
     """
     value = os.environ.get(VARIABLE, "")
-    if _STOPS.get() and (value.lower() in _YES or (not value and sys.stdin.isatty())):
+    if _STOPS.get() and (value.lower() in _YES or (not value and CONFIRM.get() and sys.stdin.isatty())):
         raise _FetchAheadError
     if value.lower() in (*_YES, *_NO):
         return value.lower() in _YES

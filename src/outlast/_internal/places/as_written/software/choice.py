@@ -28,6 +28,7 @@ from outlast._internal.places.as_written.software import programs
 from outlast._internal.places.as_written.software.newer_settings import (
     leave_out_foreign_parameters,
     leave_out_newer_settings,
+    leave_out_old_pgpool_settings,
 )
 from outlast._internal.places.as_written.software.patroni_builds import (
     PatroniBuild,
@@ -207,6 +208,8 @@ class LabPrograms:
         stated = host.versions.get(name, "")
         if version and (not stated or is_older(version, stated)) and (program := self._program(service)):
             yield from leave_out_newer_settings(service, program, f"{_LABELS[name]} {version}")
+        if name == "pgpool" and version_key(version) >= (4, 2) and is_older(stated or "0", "4.2"):
+            yield from leave_out_old_pgpool_settings(service, f"{_LABELS[name]} {version}")
         if name == "postgres" or not stated or not version or stated == version:
             return
         mismatch = self._mismatch(name, stated, version)

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.formats.conf import INCLUDES, lines_with_includes
-from outlast._internal.deployment.formats.conf_units import as_number
+from outlast._internal.deployment.formats.conf_units import as_boolean, as_number
 from outlast._internal.deployment.formats.haproxy.parser import SECTION_KINDS
 from outlast._internal.deployment.formats.haproxy.words import UnclosedQuoteError, split_words
 from outlast._internal.deployment.formats.pgbouncer import (
@@ -84,6 +84,25 @@ def leave_out_newer_settings(service: HostService, program: Path, label: str) ->
     for key in keys:
         if key.name.encode() not in binary:
             yield _leave_out(service, key, label)
+
+
+def leave_out_old_pgpool_settings(service: HostService, label: str) -> Iterator[LabDifference]:
+    """Remove the settings of Pgpool-II 4.1 and older that later versions reject or ignore, and yield each.
+
+    A watchdog in the old form is kept, because the cluster would be another one without it.
+    """
+    settings = service.settings()
+    if "backend_clustering_mode" in settings or service.config not in service.host.files:
+        return
+    is_outdated = {
+        "wd_port": not as_boolean(settings.get("use_watchdog", "off")),
+        "relcache_query_target": settings.get("relcache_query_target") == "master",
+        "replication_mode": as_boolean(settings.get("replication_mode", "off")),
+        "master_slave_mode": not as_boolean(settings.get("master_slave_mode", "on")),
+    }
+    for key in list(_conf_keys(service)):
+        if is_outdated.get(key.name) and key.name in settings:
+            yield replace(_leave_out(service, key, label), decisive=key.name.endswith("_mode"))
 
 
 def leave_out_foreign_parameters(stack: Stack, major: int) -> Iterator[LabDifference]:

@@ -34,12 +34,12 @@ async def objection(lab: Lab, service: HostService) -> str:
     """Return a program's output if it rejects its files, or else "". Raises TimeoutError or HostError."""
     if service.program not in _CHECKS or not service.config or may_change_before_start(service):
         return ""
-    command, option, fatal = _CHECKS[service.program]
-    argv = ["outlast-with-environment", service.unit.name, *command]
+    (program, *action), option, fatal = _CHECKS[service.program]
+    argv = ["outlast-with-environment", service.unit.name, program]
     for path in (service.config, *service.more_configs):
         argv += [option + path] if option.endswith("=") else [option, path]
     user = "postgres" if service.program in ("postgres", "repmgrd") else "root"
-    done = await run_on(lab.hosts[service.host.name], *argv, user=user)
+    done = await run_on(lab.hosts[service.host.name], *argv, *action, user=user)
     output = done.stdout + done.stderr
     return output if done.code and re.search(fatal, output) else ""
 

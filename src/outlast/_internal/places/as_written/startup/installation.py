@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import math
 import re
 import time
@@ -12,9 +11,8 @@ from typing import Any, Final
 
 import psycopg
 from psycopg import sql
-from psycopg.conninfo import make_conninfo
 
-from outlast._internal.base.errors import ClusterError, ConfigError, RejectedFilesError, StalledError
+from outlast._internal.base.errors import ClusterError, RejectedFilesError, StalledError
 from outlast._internal.base.lab_differences import described
 from outlast._internal.base.polling import poll_interval_s
 from outlast._internal.base.timeout_scaling import scaled
@@ -23,7 +21,7 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pgpool import PgpoolInstance
 from outlast._internal.deployment.model.servers import CONFIG_FILES
 from outlast._internal.deployment.services import HostService, running, services_of
-from outlast._internal.deployment.stack.facts import logins, uses_raft
+from outlast._internal.deployment.stack.facts import uses_raft
 from outlast._internal.deployment.stack.passwords import RANDOM_PASSWORD, pgpool_logins
 from outlast._internal.drill.workloads.config import CLIENT_HOST
 from outlast._internal.lab.hosts.base import Program
@@ -35,7 +33,6 @@ from outlast._internal.lab.interfaces.wait import Unmet, stop_polling, wait_for
 from outlast._internal.places.as_written.guest.init import INSTALLED
 from outlast._internal.places.as_written.guest.journal import FOLLOW_S
 from outlast._internal.places.as_written.production.archive import stanza_command
-from outlast._internal.places.as_written.production.entry import uses_tls
 from outlast._internal.places.as_written.running.cluster import StackCluster
 from outlast._internal.places.as_written.sandbox import hosts
 from outlast._internal.places.as_written.sandbox.patroni_files import config_directory
@@ -54,8 +51,6 @@ _AWAITS_LEADER: Final = "waiting for leader to bootstrap"
 _PROXIES: Final = ("pgpool", "haproxy", "keepalived", "vip-manager")
 """The programs that start last, so that their first health check finds the servers running."""
 _CLONE_ATTEMPTS: Final = 5
-_REHEARSAL_MIN_S: Final = 3.0
-"""How long the services get in a rehearsal, even if the hosts were slow to boot."""
 _NO_WAIT: Final = "PGOPTIONS=-c synchronous_commit=local"
 """An environment variable that keeps the commits of first-boot scripts from waiting for a synchronous standby.
 
@@ -68,7 +63,7 @@ WHERE error IS NOT NULL AND context = 'postmaster' AND source <> 'command line'
 _BOOTSTRAPPED: Final = re.compile(r"initialized a new cluster|the leader with the lock")
 _ASK_DCS_EVERY_S: Final = 5.0
 _NO_SYNC: Final = "no standby is synchronous"
-_REFUSED: Final = re.compile(
+REFUSED: Final = re.compile(
     r"FATAL: +(no pg_hba.conf entry|pg_hba.conf rejects|password authentication failed)"
 )
 _LOGIN_REFUSED: Final = re.compile(
@@ -107,26 +102,6 @@ class Installation:
         except ClusterError as error:
             self._explained(error)
             raise
-
-    async def rehearse(self, deadline_s: float) -> None:
-        """Take the first steps of ``run``, up to a running primary. Raises ConfigError if they are sure to fail.
-
-        The programs always check their files. The other steps are abandoned when the monotonic clock reaches
-        `deadline_s`, because a slow start says nothing about the files.
-        """
-        try:
-            with contextlib.suppress(TimeoutError):
-                await _together(map(self._boot, self._stack.hosts))
-                await self._check_files()
-                async with asyncio.timeout_at(max(deadline_s, time.monotonic() + _REHEARSAL_MIN_S)):
-                    await self._watching(self._rehearsed_steps())
-        except ClusterError as error:
-            hint = "\n".join(self._hints(error))
-            raise ConfigError(f"the cluster cannot start: {error.message}", hint=hint) from error
-
-    async def _rehearsed_steps(self) -> None:
-        await self._create_primary()
-        await self._require_replication(self._nodes[0])
 
     async def _watching(self, work: Coroutine[object, object, None]) -> None:
         """Do some work, but raise ClusterError as soon as the logs show that the cluster cannot start."""
@@ -184,34 +159,17 @@ class Installation:
         await _together(self._start(host, *_SERVERS, *_PROXIES) for host in everyone)
         for host in everyone:
             if FIRST_BOOT in host.files:
-                await self._command(host, host.source(FIRST_BOOT).file, "env", _NO_WAIT, "bash", FIRST_BOOT)
+                script = host.origin_of(FIRST_BOOT) or "the lab's setup of replication"
+                await self._command(host, script, "env", _NO_WAIT, "bash", FIRST_BOOT)
             if host is first and self._cluster.facts["manager"] != "patroni":
                 await self._create_stanza(first)
         await self._start_primary(first)
-
-    async def _require_replication(self, first: StackHost) -> None:
-        """Raise ClusterError if pg_hba on Patroni's new primary keeps a standby from cloning it."""
-        login = logins(self._stack).get("replication")
-        is_final = not self._stack.live_settings and not first.matching("/etc/outlast/*-files/*")
-        if not login or not is_final or first.addresses[1:] or uses_tls(self._stack):
-            return
-        port = self._cluster.facts["hosts"][first.name]["port"]
-        dsn = make_conninfo(host=first.address, port=port, user=login[0], replication="true")
-        for host in self._nodes[1:]:
-            done = await hosts.run_on(self._lab.hosts[host.name], "psql", "-Xwc", "IDENTIFY_SYSTEM", dsn)
-            if _REFUSED.search(done.stderr):
-                raise RejectedFilesError(
-                    f"{host.name} cannot log in to the primary:{self._logs.quoted(done.stderr)}",
-                    hint=f"add a pg_hba rule for replication from {host.name}",
-                )
 
     @keeping_probes()
     async def _steps(self) -> None:
         cluster, everyone, first = self._cluster, self._stack.hosts, self._nodes[0]
         await _together(map(self._boot, everyone))
-        if (
-            START_COPY.get() is None
-        ):  # otherwise this is one of an assessment's labs, which has had its rehearsal
+        if START_COPY.get() is None:  # an assessment checks the files once, before its labs
             await self._check_files()
         self._progress("the hosts are sealed; starting their services")
         await self._create_primary()
@@ -306,7 +264,9 @@ class Installation:
         if done.code:
             await asyncio.sleep(2 * FOLLOW_S)
             if any(map(self._logs.has_failed, self._services[host.name])):
-                await self._first_failure()  # the service's own log says more than the command that started it
+                await (
+                    self._first_failure()
+                )  # the service's own log says more than the command that started it
             output = self._logs.quoted(done.stdout + done.stderr)
             raise self._rejection(f"{file} failed on {host.name}:{output}{self._logs.errors([host])}")
 
@@ -455,7 +415,7 @@ class Installation:
     async def _unhealthy(self) -> str:
         for host in self._nodes[1:]:
             if sum(
-                len(_REFUSED.findall(self._logs.text(host, name))) for name in ("patroni", "postgresql")
+                len(REFUSED.findall(self._logs.text(host, name))) for name in ("patroni", "postgresql")
             ) > 3 and not await self._cluster.process_ids(host.name, "postgres"):
                 raise RejectedFilesError(
                     f"{host.name} cannot log in to the primary:{self._logs.errors([host])}"

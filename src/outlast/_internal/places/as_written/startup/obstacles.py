@@ -1,4 +1,4 @@
-"""Finds what is sure to keep a cluster from starting, but would only make its programs wait."""
+"""Finds what is sure to keep a cluster from starting, without starting a lab."""
 
 from __future__ import annotations
 
@@ -15,6 +15,17 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.services import HostService, services_of
 from outlast._internal.places.as_written.production.entry import listeners_of, virtual_addresses
 from outlast._internal.places.as_written.startup.file_checks import may_change_before_start
+
+
+def require_current_repmgr(stack: Stack) -> None:
+    """Raise ConfigError for the files of repmgr 2 or 3, which the lab's repmgr cannot load."""
+    for node in Deployment.of(stack).repmgr_nodes:
+        if node.is_before_4:
+            raise ConfigError(
+                "this file is for repmgr 3 or older, which no lab can run",
+                file=node.settings.root.file,
+                hint="add --review-only, or convert a copy as in the chapter on upgrading in repmgr's manual",
+            )
 
 
 def require_dcs(stack: Stack) -> None:
@@ -37,9 +48,18 @@ def require_dcs(stack: Stack) -> None:
 
 
 def require_backends(stack: Stack, entry: str) -> None:
-    """Raise ConfigError if the proxies at the clients' port lead only to hosts that the lab lacks."""
+    """Raise ConfigError if the proxies at the clients' port cannot lead to a server."""
     ports = str(conninfo_to_dict(entry).get("port", "5432")).split(",")
     proxies = [listener for listener in listeners_of(stack) if str(listener.port) in ports]
+    for haproxy in Deployment.of(stack).haproxy if len(proxies) == 1 else ():
+        mode = haproxy.write_backend.section.last("mode") if haproxy.write_backend else None
+        if haproxy.service == proxies[0].service and mode and mode.is_certain and mode.words[-1] == "http":
+            raise ConfigError(
+                f"HAProxy's port {proxies[0].port} is in HTTP mode, so no client can reach PostgreSQL",
+                file=mode.at.file,
+                line=mode.at.line,
+                hint="add 'mode tcp' to the section of that port",
+            )
     # A callback, or a service such as confd in a directory of hosts, may point the proxy at the new cluster.
     deployment = Deployment.of(stack)
     may_be_rewritten = (

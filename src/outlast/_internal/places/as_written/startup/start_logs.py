@@ -55,6 +55,7 @@ class StartLogs:
 
     def quoted(self, text: str) -> str:
         """Return an excerpt of a log's last lines, redacted and indented for use in a message."""
+        text = re.sub(r'(?m)^.*\{"level":"info".*', "", text)  # etcd's long notices would bury its error
         lines = dict.fromkeys(re.sub(r"(?m)^\d{4}-\S+ \S+ (\[\d+\] )?", "", text).splitlines()[-400:])
         return "".join(f"\n    {line}" for line in excerpt(self._redacted("\n".join(lines)), ()))
 
