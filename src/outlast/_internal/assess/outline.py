@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from outlast._internal.assess.plan import Plan
 from outlast._internal.assess.verdict import obstacles_to_pass
+from outlast._internal.places.as_written.section import SYSTEM, facts_of
 from outlast._internal.results.history.assessment import (
     DOWNTIME_SUFFIX,
 )
@@ -39,4 +42,8 @@ def outline_of(plan: Plan) -> AssessmentPlan:
         obstacles=obstacles_to_pass(plan),
         start_error=request.start.error,
     )
+    if plan.spec.system == SYSTEM and plan.place.has_labs:
+        facts = facts_of(plan.spec)
+        hosts = {name: tuple(host["units"]) for name, host in facts["hosts"].items()}
+        outline = replace(outline, hosts=hosts, entry=facts["entry"])
     return plan.place.remaining(outline)

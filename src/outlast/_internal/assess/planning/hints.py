@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 
 from outlast._internal.assess.compose.early_refusal import require_manager, seems_isolable
@@ -10,6 +11,7 @@ from outlast._internal.assess.sources.assessed import assessed_files
 from outlast._internal.assess.sources.own_files import own_files
 from outlast._internal.base.errors import OutlastError
 from outlast._internal.base.extras import MissingExtraError
+from outlast._internal.deployment.discovery.unreviewable import NextStep
 from outlast._internal.lab.clusters.lifecycle import check_spec
 from outlast._internal.translate.evidence import ImportOptions
 
@@ -38,3 +40,20 @@ def is_workable(
     except OutlastError:
         return False
     return True
+
+
+def other_ways(sources: Sequence[str], cluster: str | None) -> list[NextStep]:
+    """Return the workable commands that test a cluster without running its files on the lab's own hosts."""
+    found = own_files(sources)
+    if found is None or not found.clusters:
+        return []
+    steps = []
+    projects = list({member.project for member in found.chosen(cluster).members if member.project})
+    if len(projects) == 1 and is_workable((), compose=projects):
+        command = shlex.join(["outlast", "assess", "--compose", *projects])
+        steps.append(NextStep("to test a scratch copy with your own images and entrypoints", command))
+    if is_workable(sources, cluster=cluster, translate=True):
+        choice = ["--cluster", cluster] if cluster else []
+        command = shlex.join(["outlast", "assess", *sources, *choice, "--translate"])
+        steps.append(NextStep("to test only the settings, in a lab that Outlast configures", command))
+    return steps

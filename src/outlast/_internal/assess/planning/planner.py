@@ -20,13 +20,16 @@ from outlast._internal.assess.place import (
 from outlast._internal.assess.plan import Plan, plan_of, spec_to_run
 from outlast._internal.assess.planning.arguments import AssessArguments
 from outlast._internal.assess.planning.files import read_cluster
+from outlast._internal.assess.planning.hints import other_ways
 from outlast._internal.assess.planning.listener import AssessmentListener
 from outlast._internal.assess.planning.program import read_program
 from outlast._internal.assess.planning.start import forecast_start
-from outlast._internal.assess.request import AssessmentRequest
+from outlast._internal.assess.request import AssessmentRequest, StartForecast
 from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.base.clock import now_ns
-from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.lab_differences import decisive_summary
 from outlast._internal.experiments.campaigns.executor_choice import LOCAL, executors, scheduler_address
 from outlast._internal.lab.clusters.lifecycle import check_spec
 from outlast._internal.lab.hosts.state import new_run_folder
@@ -90,7 +93,7 @@ class Planner:
         self._check_names(place.failures(spec))
         if arguments.executor == LOCAL:
             before_ns = now_ns()
-            start = await forecast_start(spec, self._listener.progress, dry_run=arguments.dry_run)
+            start = await self._forecast_start(spec)
             started_ns += now_ns() - before_ns  # downloads do not count towards the budget
             request = replace(request, start=start)
             executor = local_labs(spec, arguments.jobs)
@@ -100,6 +103,18 @@ class Planner:
         if not arguments.dry_run:
             place.executor_for = await self._opened.enter_async_context(executor)
         return plan_of(replace(request, started_ns=started_ns))
+
+    async def _forecast_start(self, spec: ClusterSpec) -> StartForecast:
+        arguments = self._arguments
+        try:
+            return await forecast_start(spec, self._listener.progress, dry_run=arguments.dry_run)
+        except (ConfigError, UnavailableError) as error:
+            # If only the files can be at fault, another kind of lab would hide their mistake.
+            may_be_the_lab = isinstance(error, UnavailableError) or bool(decisive_summary(spec.differences))
+            if spec.traits.runs_user_files and may_be_the_lab:
+                steps = [f"or, {step}" for step in other_ways(arguments.sources, arguments.cluster)]
+                error.hint = "\n".join(filter(None, [error.hint, *steps])) or None
+            raise
 
     def _check_names(self, failures: Sequence[FailureMode]) -> None:
         """Check the names of failures early, so that the user learns of a typo before a download."""

@@ -8,7 +8,7 @@ from rich.console import Console
 
 from outlast._internal.assess.report.columns import add_columns
 from outlast._internal.assess.report.with_fix import AFTER_HEALING
-from outlast._internal.assess.report.wording import count, elapsed, sentence
+from outlast._internal.assess.report.wording import count, elapsed, listed, sentence
 from outlast._internal.base.lab_differences import LabDifference, described
 from outlast._internal.results.history.assessment import UntestedItem
 from outlast._internal.results.history.assessment_plan import AssessmentPlan, PlannedFailure
@@ -34,6 +34,7 @@ def print_plan(console: Console, plan: AssessmentPlan, *, verbose: bool = False)
     )
     out.prose(f"This would test {count(len(plan.failures), 'failure')}, {pace}.", "bold")
     out.prose(plan.cluster, "dim")
+    out.prose(layout_line(plan), "dim")
     _add_list(out, "No run can pass", plan.obstacles)
     _add_list(out, "Warnings", distinct_warnings(plan.warnings, plan.differences))
     # A lab's harmless differences are much the same for all files. Those of a scratch copy show how it is isolated.
@@ -55,6 +56,17 @@ def print_plan(console: Console, plan: AssessmentPlan, *, verbose: bool = False)
             f"-v lists {count(len(others), 'thing')} that the lab supplies or changes harmlessly.", "dim"
         )
     out.print()
+
+
+def layout_line(plan: AssessmentPlan) -> str:
+    """Return which programs run on which hosts, and where the clients connect, or "" if the plan has no hosts."""
+    if not plan.hosts:
+        return ""
+    hosts_by_programs: dict[str, list[str]] = {}
+    for host, programs in plan.hosts.items():
+        hosts_by_programs.setdefault(", ".join(sorted(programs)) or "no service", []).append(host)
+    groups = [f"{programs} on {listed(hosts)}" for programs, hosts in hosts_by_programs.items()]
+    return "; ".join([*groups, f"clients connect to {plan.entry} (see the setting stack.entry)"])
 
 
 def distinct_warnings(warnings: Sequence[str], differences: Sequence[LabDifference]) -> list[str]:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.results.history.assessment import RecoveryObjectives, UntestedItem
@@ -41,6 +42,8 @@ class AssessmentPlan:
         excluded: The scenarios that cannot run, each with what is needed to run it. If there are any, the
             assessment cannot pass.
         caveat: What may stop the assessment before it has run every scenario, or "".
+        hosts: The programs on each host, if labs run the user's own files.
+        entry: Where the clients then connect.
         differences: How the tested cluster would differ from the user's files.
         warnings: Assumptions, and remarks on the configuration.
         obstacles: Why the assessment cannot pass, whatever its runs show.
@@ -59,3 +62,5 @@ class AssessmentPlan:
     warnings: tuple[str, ...] = ()
     obstacles: tuple[str, ...] = ()
     start_error: str = ""
+    hosts: Mapping[str, tuple[str, ...]] = field(default_factory=dict, hash=False)
+    entry: str = ""

@@ -10,9 +10,8 @@ from outlast._internal.assess.plan import Plan
 from outlast._internal.assess.planning.arguments import AssessArguments
 from outlast._internal.assess.planning.listener import AssessmentListener
 from outlast._internal.assess.planning.planner import Planner
-from outlast._internal.assess.report.plan import distinct_warnings, print_plan
+from outlast._internal.assess.report.plan import distinct_warnings, layout_line, print_plan
 from outlast._internal.assess.runner import PlanRunner
-from outlast._internal.assess.verdict import obstacles_to_pass
 from outlast._internal.base.documents import document_of
 from outlast._internal.base.lab_differences import ACCEPT_ON, described
 from outlast._internal.frontends.cli.assess.combinations import given_options
@@ -25,7 +24,6 @@ from outlast._internal.frontends.cli.failure import INTERRUPTED
 from outlast._internal.frontends.cli.options import check_sets_agree, settings
 from outlast._internal.frontends.cli.output import MANNER, print_json, warn
 from outlast._internal.frontends.cli.results.assessments import show_assessment
-from outlast._internal.places.as_written.section import SYSTEM, facts_of
 from outlast._internal.postgres.builds.fetch_consent import CONFIRM
 from outlast._internal.results.history.assessment import (
     Assessment,
@@ -83,20 +81,21 @@ def _show_plan(outline: AssessmentPlan, *, as_json: bool) -> int:
 
 def _introduce(plan: Plan, progress: AssessProgress) -> None:
     """Say what the user may want to change before waiting for the runs. The report has the details."""
+    outline = outline_of(plan)
     for warning in (
-        *distinct_warnings(plan.request.warnings, plan.differences),
-        *described(plan.differences),
+        *distinct_warnings(outline.warnings, outline.differences),
+        *described(outline.differences),
     ):
         warn(warning)
-    if error := plan.request.start.error:
+    if error := outline.start_error:
         warn(f"the cluster does not start as written, so only the review's corrections are tested: {error}")
     elif not plan.has_review_errors:
-        for obstacle in obstacles_to_pass(plan):
+        for obstacle in outline.obstacles:
             progress(f"this cannot pass: {obstacle}")
-    if plan.place.has_labs and plan.spec.system == SYSTEM:
-        progress(f"clients connect to {facts_of(plan.spec)['entry']} (see the setting stack.entry)")
+    if outline.hosts:
+        progress(layout_line(outline))
     if MANNER.verbose:
-        for line in described(plan.differences, decisive=False):
+        for line in described(outline.differences, decisive=False):
             progress(line)
 
 
