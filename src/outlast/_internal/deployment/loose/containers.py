@@ -208,6 +208,7 @@ def _echoed_scripts(container: Container) -> dict[str, str]:
 def _files(site: LooseSite, container: Container) -> Iterator[tuple[str, LooseFile]]:
     """Yield (path in the container, file) for each of the user's files that is copied into the image or mounted."""
     copies = container.stage.copies if container.stage else ()
+    build = "\n".join(run.text for run in container.stage.runs) if container.stage else ""
     mounts = [
         (volume["path"], target)
         for target, volume in as_mapping(container.service.get("volumes")).items()
@@ -215,7 +216,10 @@ def _files(site: LooseSite, container: Container) -> Iterator[tuple[str, LooseFi
     ]
     for origin, target in (*copies, *mounts):
         source = os.path.abspath(origin)  # noqa: PTH100 - links are not resolved
-        is_directory = (origin, target) in copies and ("*" in origin or IMAGE_DIRECTORY.search(target))
+        is_made = re.search(rf"\bmkdir [^;&|\n]*(?<= ){re.escape(target)}(?![\w.-])", build)
+        is_directory = (origin, target) in copies and (
+            "*" in origin or is_made or IMAGE_DIRECTORY.search(target)
+        )
         for file in site.files:
             path = Path(os.path.abspath(file.path))  # noqa: PTH100
             if str(path) == source or ("*" in source and path.match(source)):

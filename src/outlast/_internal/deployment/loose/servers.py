@@ -177,6 +177,7 @@ class _ServerSetup:
         if main:
             site.put(host, f"{self.directory}/postgresql.conf", main)
             hba = main.settings.get("hba_file", hba)
+            self.data = main.settings.get("data_directory", self.data).rstrip("/")
             if any(
                 (line.name, line.value) == ("include_dir", "conf.d") for line in parse_conf(main.file.text)
             ):

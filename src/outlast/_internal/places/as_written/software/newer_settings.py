@@ -25,6 +25,7 @@ from outlast._internal.deployment.formats.pgbouncer import (
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.parameter_types import parameter_types
+from outlast._internal.deployment.model.servers import major_version
 from outlast._internal.deployment.services import HostService, running
 from outlast._internal.deployment.stack.facts import version_of
 
@@ -112,7 +113,9 @@ def leave_out_foreign_parameters(stack: Stack, major: int) -> Iterator[LabDiffer
     """
     for service in running(stack, "postgres"):
         server = Deployment.of(stack).plain_servers.get(service.host.name)
-        stated = server and (server.version or version_of(stack))
+        stated = server and (
+            server.version or major_version(service.host, service.config) or version_of(stack)
+        )
         if not stated or stated == major or not service.config:
             continue
         for key in list(_conf_keys(service)):

@@ -30,7 +30,7 @@ class BuildFeature:
     """An optional feature that PostgreSQL has only if it was compiled in.
 
     Attributes:
-        symbol: The name of a function that occurs in the server binary only if it has the feature.
+        symbol: A name that occurs in the server binary only if it has the feature.
         used_by: A regular expression for the settings that need the feature.
         substitute: A setting value that the lab can use instead without affecting a failover, such as pglz for lz4,
             or "" if there is none. Each match of `used_by` is replaced by its first group followed by this value.
@@ -43,8 +43,9 @@ class BuildFeature:
 
 
 _FEATURES: Final = (
-    BuildFeature("LZ4", "LZ4_compress_default", rf"(?i){_COMPRESSION}lz4\b", "pglz"),
-    BuildFeature("Zstandard", "ZSTD_compress", rf"(?i){_COMPRESSION}zstd\b", "pglz"),
+    BuildFeature("compression with LZ4", "LZ4_compress_default", rf"(?i){_COMPRESSION}lz4\b", "pglz"),
+    BuildFeature("compression with Zstandard", "ZSTD_compress", rf"(?i){_COMPRESSION}zstd\b", "pglz"),
+    BuildFeature("the time zone localtime", "/usr/share/zoneinfo", r"(?i)(timezone\W+)localtime\b", "UTC"),
     BuildFeature("ICU", "ucol_open", r"locale-provider\W+icu\b"),
     BuildFeature("LDAP", "ldap_unbind", rf"{_HBA_METHOD}ldap\b"),
     BuildFeature("GSSAPI", "gss_accept_sec_context", rf"{_HBA_METHOD}gss\b"),
@@ -61,7 +62,7 @@ def _settings(stack: Stack) -> str:
     """Return the effective settings, the pg_hba rules and the scripts in which a server may use a feature."""
     deployment = Deployment.of(stack)
     lines = [script_code(service.host) for service in deployment.running("patroni", "postgres")]
-    for name in ("wal_compression", "default_toast_compression"):
+    for name in ("wal_compression", "default_toast_compression", "timezone", "log_timezone"):
         lines += [f"{name} = {setting.text}" for setting in server_settings(stack, name)]
     lines += [local.settings["bootstrap.initdb"].text for local in deployment.patroni.members.values()]
     lines += [rule.text for node in deployment.patroni.nodes for rule in node.hba]
@@ -105,9 +106,9 @@ def require_features(stack: Stack, postgres: PostgresInstall) -> None:
 
 
 def substitute_features(stack: Stack, postgres: PostgresInstall) -> Iterator[LabDifference]:
-    """In the lab's copies of the user's files, replace the compression methods that the PostgreSQL build lacks.
+    """In the lab's copies of the user's files, replace the values that the PostgreSQL build lacks.
 
-    Yield a description of the change for each method and file.
+    Yield a description of the change for each feature and file.
     """
     for feature in (feature for feature in lacking_features(stack, postgres) if feature.substitute):
         changed = []
@@ -121,7 +122,7 @@ def substitute_features(stack: Stack, postgres: PostgresInstall) -> Iterator[Lab
         for file in changed:
             yield LabDifference(
                 file=file.origin or stack.origin,
-                yours=f"compression with {feature.name}",
+                yours=feature.name,
                 lab=f"the lab's PostgreSQL {postgres.version} lacks it, and uses {feature.substitute}",
                 decisive=False,
             )

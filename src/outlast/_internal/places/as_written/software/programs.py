@@ -20,7 +20,7 @@ from outlast._internal.base.errors import UnavailableError
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
 from outlast._internal.deployment.model.keepalived import keepalived_of
-from outlast._internal.deployment.services import running, services_of
+from outlast._internal.deployment.services import HostService, running, services_of
 from outlast._internal.deployment.stack.facts import statements
 from outlast._internal.lab.hosts.state import cache_folder
 from outlast._internal.places.as_written.guest import client, commands
@@ -126,8 +126,9 @@ def postgres_for(
         for layer in layers():
             for repmgrd in layer.glob(f"lib/postgresql/{version or '*'}/bin/repmgrd"):
                 directory = _on_host(repmgrd.parent)
-                unpacked = PostgresInstall(directory.parent.name, directory, "machine")
-                return next((build for build in installed() if build.bin_dir == directory), unpacked)
+                if build := next((build for build in installed() if build.bin_dir == directory), None):
+                    _require_libraries(stack, build)
+                return build or PostgresInstall(directory.parent.name, directory, "machine")
         others = [path.parts[-3] for layer in layers() for path in layer.glob("lib/postgresql/*/bin/repmgrd")]
         raise UnavailableError(
             f"this machine has repmgr only for PostgreSQL {others[0]}; add --set version={others[0]}, or install "
@@ -154,7 +155,17 @@ def postgres_for(
         extensions=extensions,
         count_lacking=lambda build: len(lacking_features(stack, build)),
     )
-    if lacking := [name for name in libraries if not postgres.has_library(name)]:
+    _require_libraries(stack, postgres)
+    return postgres
+
+
+def _require_libraries(stack: Stack, postgres: PostgresInstall) -> None:
+    fetched = {
+        path.stem for directory in _bin_directories(postgres) for path in directory.parent.glob("lib/*.so")
+    }
+    if lacking := [
+        name for name in sorted(_preloaded(stack).keys() - fetched) if not postgres.has_library(name)
+    ]:
         step = f"run: outlast install postgresql {postgres.major}"
         if others := [name for name in lacking if name not in CONTRIB]:
             at = _preloaded(stack)[others[0]]
@@ -165,7 +176,6 @@ def postgres_for(
         raise UnavailableError(
             f"PostgreSQL {postgres.version} on this machine lacks {', '.join(lacking)}; {step}"
         )
-    return postgres
 
 
 def _preloaded(stack: Stack) -> dict[str, FileSetting]:
@@ -188,11 +198,7 @@ def require_programs(stack: Stack, given: Collection[str] = ()) -> None:
     text = "\n".join(map(script_code, stack.hosts))
     needed = {
         "ip",
-        *(
-            service.program
-            for service in running(stack, *_DAEMONS)
-            if "".join(service.argv[:1]) not in service.host.files
-        ),
+        *(service.program for service in running(stack, *_DAEMONS) if not _brings_program(service)),
     }
     needed |= {
         *re.findall(r"\b(arping|ping|killall|rsync) -", text),
@@ -207,6 +213,14 @@ def require_programs(stack: Stack, given: Collection[str] = ()) -> None:
     steps = [f"outlast install {_PACKAGES.get(name, name)}" for name in missing]
     if missing:
         raise UnavailableError(f"this machine lacks {', '.join(missing)}; run: {'; '.join(steps)}")
+
+
+def _brings_program(service: HostService) -> bool:
+    """Return whether the user's files include a service's program, and not only a script that starts it."""
+    own = service.host.files.get("".join(service.argv[:1]))
+    return bool(
+        service.host.matching(f"*bin/{service.program}") or (own and own.content.startswith(b"\x7fELF"))
+    )
 
 
 def visible_paths(builds: HostPrograms) -> list[str]:

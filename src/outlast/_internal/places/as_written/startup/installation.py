@@ -40,7 +40,7 @@ from outlast._internal.places.as_written.software.patroni_builds import INSTALLI
 from outlast._internal.places.as_written.startup.file_checks import objection
 from outlast._internal.places.as_written.startup.initdb_copy import sharing_initdb
 from outlast._internal.places.as_written.startup.observed_roles import add_observed_roles
-from outlast._internal.places.as_written.startup.start_logs import StartLogs
+from outlast._internal.places.as_written.startup.start_logs import StartLogs, file_of
 from outlast._internal.postgres.builds.install import PostgresInstall
 
 STEP_S: Final = 60.0
@@ -147,7 +147,7 @@ class Installation:
         rejected: dict[str, str] = {}
         for service, output in zip(services, outputs, strict=True):
             if output:
-                file = service.host.source(service.config).file
+                file = file_of(service)
                 what = f"{service.program} on {service.host.name} rejects {file}"
                 rejected.setdefault(file, f"{what}:{self._logs.quoted(output)}")
         if rejected:

@@ -11,6 +11,7 @@ from typing import Final
 from outlast._internal.base.clock import timestamp
 from outlast._internal.base.secrets import redacted_log
 from outlast._internal.deployment.hosts import StackHost
+from outlast._internal.deployment.model.servers import plain_server_files
 from outlast._internal.deployment.services import HostService
 from outlast._internal.drill.run.node_logs import end_of
 from outlast._internal.lab.clusters.early_exit import excerpt
@@ -40,6 +41,12 @@ def is_file_at_fault(log: str) -> bool:
     """Return whether a failed program's log blames its configuration file, and shows no problem with the lab."""
     complaints = re.findall(r"(?im)^.*(?:error|fatal|alert|invalid|unknown|cannot|failed).*", log)
     return any(map(_OF_A_FILE.search, complaints)) and not _OF_THE_LAB.search(log)
+
+
+def file_of(service: HostService) -> str:
+    """Return the name of a service's main file for messages. A server's may be included by one that the lab wrote."""
+    included = plain_server_files(service).parameters.root.file if service.program == "postgres" else ""
+    return included or service.host.source(service.config).file
 
 
 class StartLogs:
@@ -98,7 +105,7 @@ class StartLogs:
         elif _LACKS_V2_API.search(logs[0]):
             what = f"on {host.name} uses etcd's v2 API, which is off; rename its section etcd to etcd3"
         elif service.config and is_file_at_fault(logs[0]) and not _OF_THE_LAB.search(logs[-1]):
-            what = f"failed on {host.name} with {host.source(service.config).file}"
+            what = f"failed on {host.name} with {file_of(service)}"
         else:
             what = f"failed on {host.name}"
         return f"{name} {what}:" + "".join(map(self.quoted, logs))
