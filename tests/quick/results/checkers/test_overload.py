@@ -19,6 +19,7 @@ from outlast._internal.results.checkers.overload import (
     AsPlanned,
     figures,
     invalidate_if_overloaded,
+    invalidate_if_prolonged,
     invalidate_if_unobserved,
     too_busy,
 )
@@ -90,18 +91,29 @@ def test_a_fault_that_strikes_a_stalled_load_proves_nothing(ended_s, verdict):
     assert AsPlanned().check(history, 0).verdict == verdict
 
 
-@pytest.mark.parametrize(("successor", "verdict"), [("a", "pass"), ("b", "invalid")])
-def test_a_later_stall_under_a_fault_can_hide_the_losses_of_a_failover(successor, verdict):
-    history = replace(
-        OUT,
-        faults=(replace(fault(3), healing_ns=s(9)),),
-        observations=(
-            NodeObservation(s(0), "a", "node", "primary", 1, 0),
-            NodeObservation(s(8), successor, "node", "primary", 2, 0),
-        ),
-        lateness=replace(QUIET, stalls=((s(8), 3.0),)),
-    )
+@pytest.mark.parametrize(("ended_s", "verdict"), [(8, "invalid"), (12.5, "invalid"), (16, "pass")])
+def test_a_long_stall_under_a_fault_or_at_its_healing_can_hide_its_effects(ended_s, verdict):
+    lateness = replace(QUIET, stalls=((s(ended_s), 3.0),))
+    history = replace(OUT, faults=(replace(fault(3), healing_ns=s(9)),), lateness=lateness)
     assert AsPlanned().check(history, 0).verdict == verdict
+
+
+def test_a_stall_can_hide_the_oldest_stale_reads():
+    passed = replace(Outage(limit=7).check(OUT, 0), name="stale_reads")
+    assert invalidate_if_unobserved(passed, replace(QUIET, stalls=((s(5), 1.5),))).verdict == "invalid"
+
+
+@pytest.mark.parametrize(
+    ("ended_s", "stalled_s", "is_workers", "verdict"),
+    [(18, 14, False, "invalid"), (18, 3, False, "fail"), (14, 10, False, "fail"), (18, 14, True, "fail")],
+)
+def test_a_loss_is_excused_only_if_outlast_made_the_fault_much_longer(
+    ended_s, stalled_s, is_workers, verdict
+):
+    lags = ((s(ended_s), stalled_s),)
+    lateness = replace(QUIET, lags=lags, stalls=lags if is_workers else ())
+    history = replace(OUT, faults=(replace(fault(3), healing_ns=s(18)),), lateness=lateness)
+    assert invalidate_if_prolonged(Finding("lost_writes", Verdict.FAIL, "lost"), history).verdict == verdict
 
 
 def test_a_machine_that_was_busy_at_another_time_excuses_no_outage() -> None:

@@ -57,6 +57,7 @@ from outlast._internal.results.checkers.lab_differences import (
 from outlast._internal.results.checkers.overload import (
     AsPlanned,
     invalidate_if_overloaded,
+    invalidate_if_prolonged,
     invalidate_if_unobserved,
 )
 from outlast._internal.results.checkers.own_failure import SUPERVISION, after_own_failure, noting_own_failure
@@ -316,7 +317,7 @@ def _in_context(findings: Sequence[Finding], history: History, document: RunDocu
     - The run skipped the wait for failure detection (fast-forward).
     - A fault could not be healed.
     - This machine was overloaded. A finding whose cause is marked ``permanent`` keeps its verdict, because it would
-      occur on an idle machine too.
+      occur on an idle machine too, unless a stall of the load has distorted its measurement.
     - The lab lacks or replaces a part of the user's setup.
     - One of Outlast's own workers, probes or observers failed or stalled.
 
@@ -328,15 +329,17 @@ def _in_context(findings: Sequence[Finding], history: History, document: RunDocu
     planned = run_checker(AsPlanned(), history, CHECK_TIMEOUT_S)
     diagnostician = diagnostician_for(document)
     model_s = float(str(document.notes.get("model_s") or 0))
+    has_stalled = history.lateness is not None and bool(history.lateness.stalls)
     judged = [
         each
-        if each.cause is not None and each.cause.permanent
+        if each.cause is not None and each.cause.permanent and not has_stalled
         else invalidate_if_overloaded(
             each, history.lateness, history.faults, history.start_ns, history, model_s
         )
         for each in explained_consistently(diagnostician, findings, history)
     ]
     judged = [invalidate_if_unobserved(each, history.lateness) for each in judged]
+    judged = [invalidate_if_prolonged(each, history) for each in judged]
     judged = [unless_lacking(each, document.cluster, document.notes.get(LAB_GAP)) for each in judged]
     judged = [unless_replaced(each, document.cluster) for each in judged]
     if own_failure := document.notes.get(SUPERVISION):

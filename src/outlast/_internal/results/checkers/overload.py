@@ -4,6 +4,8 @@ Overload never excuses data loss, split brain or replicas that differ, because s
 check also stays failed if it missed its limit by more than the measured delays explain, or if its result cannot be
 compared with those delays. The module ``overload_delay`` makes that comparison. Finally, the server may have explicitly
 refused clients. A check stays failed if those refusals are enough to exceed the check's limit.
+
+The one exception is a stall that made a fault much longer, because the run is then another experiment.
 """
 
 from __future__ import annotations
@@ -160,13 +162,14 @@ def invalidate_if_overloaded(
 
 
 def invalidate_if_unobserved(finding: Finding, lateness: Lateness | None) -> Finding:
-    """Turn a downtime that passed into ``invalid`` if the workers' stalls can have hidden enough to exceed its limit.
+    """Turn a duration that passed into ``invalid`` if the workers' stalls can have hidden enough to exceed its limit.
 
-    Downtime counts only from when a client tries to write, so a stalled worker misses the start of an outage.
+    Downtime counts only from when a client tries to write, so a stalled worker misses the start of an outage. In the
+    same way, it misses the oldest of the stale reads.
     """
     if lateness is None or finding.verdict is not Verdict.PASS or finding.margin is None:
         return finding
-    if finding.name != "outage" or not isinstance(finding.limit, int | float):
+    if definition_of(finding.name).slowed is not Slowed.TIMERS or not isinstance(finding.limit, int | float):
         return finding
     limit_ns = int(finding.limit * NS_PER_S)
     hidden_s = max((lateness.stalled_s(at_ns, at_ns + limit_ns) for at_ns, _ in lateness.stalls), default=0.0)
@@ -266,28 +269,49 @@ def figures(
 
 
 def _stalls_under_faults(history: History, lateness: Lateness) -> Iterator[str]:
-    """Describe each stall of the load at a time when its writes could have been lost.
+    """Describe each stall of the load at a time when it could have missed what a fault did.
 
-    Any stall counts while a fault is being injected. If the run had a failover, so do stalls that add up to
-    ``LAG_S_MAX`` while the fault lasts.
+    Any stall counts while a fault is being injected. So do stalls that add up to ``LAG_S_MAX`` until shortly after
+    the fault, unless a fault was consuming the CPUs on purpose.
     """
-    primaries = {
-        seen.node for seen in history.observations if seen.source == "node" and seen.role == "primary"
-    }
     for fault in history.faults:
         since_ns, injected_ns = fault.started_ns - PAD_NS // 2, fault.started_ns + PAD_NS
-        ended_ns = fault.healing_ns or fault.end_ns or history.end_ns
-        stalled_s = lateness.stalled_s(since_ns, max(injected_ns, ended_ns))
-        if lateness.stalled_s(since_ns, injected_ns) or (len(primaries) > 1 and stalled_s >= LAG_S_MAX):
-            yield f"the load stalled for {stalled_s:.1f} s during {fault.fault}, so fewer writes were at risk"
+        until_ns = (fault.healing_ns or fault.end_ns or history.end_ns) + 2 * PAD_NS
+        stalled_s = lateness.stalled_s(since_ns, until_ns)
+        is_long = stalled_s >= LAG_S_MAX and not is_starved(history.faults, since_ns, until_ns)
+        if is_long or lateness.stalled_s(since_ns, injected_ns):
+            yield f"the load stalled for {stalled_s:.1f} s during {fault.fault}, so it may have missed the effects"
+
+
+def _prolonged_faults(history: History) -> Iterator[str]:
+    """Describe each fault that spent most of its time in a stall of Outlast, and was healed right after it."""
+    if history.lateness is None:
+        return
+    own = Lateness(lags=tuple(set(history.lateness.lags) - set(history.lateness.stalls)))
+    for fault in history.faults:
+        if fault.healing_ns is None:
+            continue
+        stalled_s = own.lag_s(fault.healing_ns - PAD_NS, fault.healing_ns)
+        lasted_s = (fault.healing_ns - fault.started_ns) / NS_PER_S
+        if stalled_s > max(LAG_S_MAX, lasted_s / 2):
+            yield f"{fault.fault} lasted {lasted_s:.1f} s, because Outlast stalled before it could heal it"
+
+
+def invalidate_if_prolonged(finding: Finding, history: History) -> Finding:
+    """Turn any failed finding into ``invalid`` if the cluster got a much longer fault than the drill asked for."""
+    if finding.verdict is not Verdict.FAIL or not (reason := next(_prolonged_faults(history), "")):
+        return finding
+    return replace(
+        finding, verdict=Verdict.INVALID, summary=f"{reason}: {finding.summary}", obstacle="overload"
+    )
 
 
 @dataclass(frozen=True, slots=True)
 class AsPlanned:
     """Checks that the machine kept up with the plan.
 
-    The verdict is ``invalid`` if a fault was injected too late or during a stall of the load, or if the machine
-    was overloaded and too many operations were not sent because every client was busy.
+    The verdict is ``invalid`` if a fault was injected or healed too late, if the load stalled under it, or if the
+    machine was overloaded and too many operations were not sent because every client was busy.
     """
 
     name: ClassVar[str] = "as_planned"
@@ -304,7 +328,7 @@ class AsPlanned:
             wrong.append(
                 f"a fault was injected {lateness.fault_late_s:.1f} s late (limit {FAULT_LATE_S_MAX:g} s)"
             )
-        wrong += _stalls_under_faults(history, lateness)
+        wrong += [*_stalls_under_faults(history, lateness), *_prolonged_faults(history)]
         if unsent > UNSENT_SHARE_MAX and reason:
             wrong.append(
                 f"{unsent:.0%} of the operations were not sent because every client was busy (limit "
