@@ -81,7 +81,6 @@ def test_what_cannot_be_tested_is_listed() -> None:
         ("patroni --setup true", "requires a program"),
         ("patroni --http http://localhost:8000/", "requires a program"),
         ("--http ftp://localhost/ -- true", "http"),
-        ("managed", "-- PROGRAM"),
     ],
 )
 def test_what_cannot_be_honoured_is_refused(words: str, named: str) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from outlast._internal.assess.plan import Plan
+from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.verdict import obstacles_to_pass
 from outlast._internal.places.as_written.section import SYSTEM, facts_of
 from outlast._internal.results.history.assessment import (
@@ -13,7 +13,7 @@ from outlast._internal.results.history.assessment import (
 from outlast._internal.results.history.assessment_plan import AssessmentPlan, PlannedFailure
 
 
-def outline_of(plan: Plan) -> AssessmentPlan:
+def outline_of(plan: RunnablePlan) -> AssessmentPlan:
     """Return what a plan would test, and what it would not. Raises ConfigError if nothing is left to test."""
     request, accepted, estimates = plan.request, plan.selection.accepted, plan.estimates()
     failures = (

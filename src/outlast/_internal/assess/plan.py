@@ -30,7 +30,7 @@ from outlast._internal.results.history.review import ReviewItem
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Plan:
+class RunnablePlan:
     """Everything that is decided before an assessment's first run.
 
     Attributes:
@@ -107,7 +107,7 @@ def spec_to_run(spec: ClusterSpec) -> ClusterSpec:
     return system(spec.system).spec_without_workarounds(on_free_ports(spec))
 
 
-def plan_of(request: AssessmentRequest) -> Plan:
+def plan_of(request: AssessmentRequest) -> RunnablePlan:
     """Choose the failures to test, and their limits. Nothing is started or stored.
 
     Raises:
@@ -142,7 +142,7 @@ def plan_of(request: AssessmentRequest) -> Plan:
         raise UnavailableError(
             f"none of the failure scenarios can be tested on this cluster: {refused[0].reason}"
         )
-    plan = Plan(
+    plan = RunnablePlan(
         request=request,
         spec=spec,
         place=place,
@@ -181,7 +181,7 @@ def _experiment(
     return replace(program_experiment(replace(own, spec=on_free_ports(own.spec)), rto_s), place=place)
 
 
-def _check_budget(plan: Plan) -> None:
+def _check_budget(plan: RunnablePlan) -> None:
     budget_s = plan.request.budget_s
     least_s = math.ceil(plan.estimates().of(plan.experiments[0]) + 2 * WIND_DOWN_S)
     if budget_s < least_s:

@@ -24,7 +24,7 @@ from outlast._internal.assess.place import (
     AssessedPlace,
     PlaceUnusableError,
 )
-from outlast._internal.assess.plan import Plan
+from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.schedule import next_trial
 from outlast._internal.assess.state import AssessmentState
 from outlast._internal.assess.status import TrialStatus, statuses
@@ -55,7 +55,7 @@ _POLL_S: Final = 0.5
 class PlanRunner:
     """Runs the failures of a plan, and then their fix, at the plan's place."""
 
-    def __init__(self, plan: Plan, progress: Callable[[str], None]) -> None:
+    def __init__(self, plan: RunnablePlan, progress: Callable[[str], None]) -> None:
         request = plan.request
         self._plan, self._place, self._progress = plan, plan.place, progress
         self._state = state = AssessmentState(plan)

@@ -23,7 +23,7 @@ from outlast._internal.assess.place import (
     AwaitsOperatorError,
     PlaceUnusableError,
 )
-from outlast._internal.assess.plan import Plan
+from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.schedule import wishes
 from outlast._internal.assess.verdict import judge
 from outlast._internal.base.clock import timestamp
@@ -49,7 +49,7 @@ class AssessmentState:
         stop: Why the place cannot be used any longer, or None.
     """
 
-    def __init__(self, plan: Plan) -> None:
+    def __init__(self, plan: RunnablePlan) -> None:
         request, spec = plan.request, plan.spec
         self.plan = plan
         self.cases = [
@@ -176,7 +176,7 @@ class AssessmentState:
         return replace(remedy, verified=False, result=f"{left}. {error.correction}")
 
 
-def _before_simulation(plan: Plan) -> list[UntestedItem]:
+def _before_simulation(plan: RunnablePlan) -> list[UntestedItem]:
     """Return what the report says about the simulation until it has run."""
     if not plan.place.explores:
         return []

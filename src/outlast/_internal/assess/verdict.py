@@ -10,7 +10,7 @@ from outlast._internal.assess.cases import (
     FailureCase,
 )
 from outlast._internal.assess.fix import failing, listed
-from outlast._internal.assess.plan import Plan
+from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.result import differences_of
 from outlast._internal.base.lab_differences import (
     ACCEPT_OPTION,
@@ -39,7 +39,7 @@ class AssessmentVerdict:
     reasons: tuple[str, ...]
 
 
-def judge(plan: Plan, cases: Sequence[FailureCase], *, cut_short: str = "") -> AssessmentVerdict:
+def judge(plan: RunnablePlan, cases: Sequence[FailureCase], *, cut_short: str = "") -> AssessmentVerdict:
     """Return the verdict. It is ``pass`` only if there is no reason for another.
 
     Args:
@@ -58,7 +58,7 @@ def judge(plan: Plan, cases: Sequence[FailureCase], *, cut_short: str = "") -> A
     )
 
 
-def obstacles_to_pass(plan: Plan) -> tuple[str, ...]:
+def obstacles_to_pass(plan: RunnablePlan) -> tuple[str, ...]:
     """Return the reasons against a pass that are known before any run."""
     return (*_errors_in_files(plan), *_doubts_about_lab(plan, plan.differences), *_omissions(plan))
 
@@ -76,7 +76,7 @@ def _value(*, is_faulty: bool, is_doubtful: bool) -> VerdictValue:
     return "unknown" if is_doubtful else "pass"
 
 
-def _errors_in_files(plan: Plan) -> Iterator[str]:
+def _errors_in_files(plan: RunnablePlan) -> Iterator[str]:
     if plan.has_review_errors:
         yield f"the review found {counted(plan.review, 'error')} in your files"
 
@@ -94,7 +94,7 @@ def _open_failures(cases: Sequence[FailureCase]) -> Iterator[str]:
         yield f"{unsettled} of {plural(len(standard), 'failure')} had no conclusive run"
 
 
-def _doubts_about_lab(plan: Plan, differences: Sequence[LabDifference]) -> Iterator[str]:
+def _doubts_about_lab(plan: RunnablePlan, differences: Sequence[LabDifference]) -> Iterator[str]:
     if endpoint_of(plan.spec) and not plan.request.program:
         yield "this cluster only imitates a managed database; to assess a program on it, add -- PROGRAM [ARGS…]"
     if not plan.spec.accept_differences:
@@ -106,7 +106,7 @@ def _doubts_about_lab(plan: Plan, differences: Sequence[LabDifference]) -> Itera
         yield f"{plural(len(plan.refused), 'failure')} cannot be tested here"
 
 
-def _omissions(plan: Plan) -> Iterator[str]:
+def _omissions(plan: RunnablePlan) -> Iterator[str]:
     if plan.not_selected:
         yield f"--only leaves out {plural(len(plan.not_selected), 'failure')}"
     if excluded := plan.excluded_items(shortening=True):

@@ -11,6 +11,7 @@ from outlast._internal.assess.report import html, junit
 from outlast._internal.assess.report.terminal import print_assessment_summary
 from outlast._internal.assess.request import StartForecast
 from outlast._internal.base.config import load_cluster
+from outlast._internal.compat.assessor import AssessmentRequest, Assessor
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.assessment import Remedy
 from outlast._internal.lab.interfaces.registry import system
@@ -140,8 +141,6 @@ async def test_files_that_cannot_start_get_labs_only_once_they_are_corrected(ass
 
 
 async def test_the_released_assessor_plans_and_runs(assess, tmp_path):
-    from outlast.experiments.assess.assessor import AssessmentRequest, Assessor
-
     request = AssessmentRequest(spec=load_cluster("patroni", ["profile=fast"]), seed=1, replay="")
     assessor = Assessor(request, print)
     result = await assessor.run(tmp_path, ScriptedLabs(lambda *_: Happening()), None)

@@ -11,7 +11,7 @@ from outlast._internal.base.config import DrillSpec, load_drill
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.drill.run.checks import applied_limits
 from outlast._internal.drill.run.prepare import plan_drill
-from outlast._internal.drill.run.program_overrides import with_program
+from outlast._internal.postgres.application.overrides import with_program
 from outlast._internal.postgres.application.settings import COMMAND, ProgramSettings
 
 

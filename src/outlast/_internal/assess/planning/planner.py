@@ -17,7 +17,7 @@ from outlast._internal.assess.outline import outline_of
 from outlast._internal.assess.place import (
     AssessedPlace,
 )
-from outlast._internal.assess.plan import Plan, plan_of, spec_to_run
+from outlast._internal.assess.plan import RunnablePlan, plan_of, spec_to_run
 from outlast._internal.assess.planning.arguments import AssessArguments
 from outlast._internal.assess.planning.files import read_cluster
 from outlast._internal.assess.planning.hints import other_ways
@@ -53,7 +53,7 @@ class Planner:
         self._opened = contextlib.AsyncExitStack()
 
     @contextlib.asynccontextmanager
-    async def planned(self) -> AsyncIterator[Plan]:
+    async def planned(self) -> AsyncIterator[RunnablePlan]:
         """Yield the plan. Unless this is a dry run, its place is ready until the block ends. Raises OutlastError."""
         async with self._opened:
             yield await (self._in_labs() if self._arguments.is_in_labs else self._on_users_cluster())
@@ -77,7 +77,7 @@ class Planner:
             place=place,
         )
 
-    async def _in_labs(self) -> Plan:
+    async def _in_labs(self) -> RunnablePlan:
         arguments, started_ns = self._arguments, now_ns()
         place: LabPlace
         if arguments.program:
@@ -122,7 +122,7 @@ class Planner:
         for name in sorted(set(self._selection.skipped) - {failure.drill.name for failure in failures}):
             self._listener.warn(f"--skip {name} names none of this cluster's standard failures")
 
-    async def _on_users_cluster(self) -> Plan:
+    async def _on_users_cluster(self) -> RunnablePlan:
         """Plan for the user's running cluster, or for a scratch copy that the user's own tools build."""
         arguments, store = self._arguments, new_run_folder("assess")
         self._opened.callback(_remove_if_unused, store)

@@ -15,9 +15,9 @@ from outlast._internal.base.config.overrides import parse_override
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.secrets import redacted_command
 from outlast._internal.drill.run.prepare import check_workloads, plan_drill
-from outlast._internal.drill.run.program_overrides import with_program
 from outlast._internal.lab.interfaces.assessment import AssessedProgram
 from outlast._internal.places.as_written.reading.arguments import is_cluster_file
+from outlast._internal.postgres.application.overrides import with_program
 from outlast._internal.postgres.failures.for_programs import ProgramCatalog
 from outlast._internal.translate.assessed_cluster import AssessedCluster
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import fields, replace
 
 from outlast._internal.assess.outline import outline_of
-from outlast._internal.assess.plan import Plan
+from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.planning.arguments import AssessArguments
 from outlast._internal.assess.planning.listener import AssessmentListener
 from outlast._internal.assess.planning.planner import Planner
@@ -79,7 +79,7 @@ def _show_plan(outline: AssessmentPlan, *, as_json: bool) -> int:
     return 1 if outline.start_error else 0
 
 
-def _introduce(plan: Plan, progress: AssessProgress) -> None:
+def _introduce(plan: RunnablePlan, progress: AssessProgress) -> None:
     """Say what the user may want to change before waiting for the runs. The report has the details."""
     outline = outline_of(plan)
     for warning in (

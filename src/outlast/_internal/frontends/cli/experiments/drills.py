@@ -21,7 +21,6 @@ from outlast._internal.drill.run.drill import run_drill
 from outlast._internal.drill.run.kept_lab import KEPT_LAB
 from outlast._internal.drill.run.manual_drill import BY_HAND, by_hand_drill
 from outlast._internal.drill.run.prepare import PlannedDrill, prepare_drill
-from outlast._internal.drill.run.program_overrides import HTTP_KEY, with_program
 from outlast._internal.drill.run.request import RunRequest
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.drill.workloads.programs import RunsProgram
@@ -66,6 +65,7 @@ from outlast._internal.frontends.cli.report_files import check_outputs
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.lab.hosts.program_folders import PROGRAM_PATHS
 from outlast._internal.lab.interfaces.startup import ONLY_OWN_CLIENTS
+from outlast._internal.postgres.application.overrides import HTTP_KEY, with_program
 from outlast._internal.results.checkers.base import worst
 from outlast._internal.results.history.store import load_run
 from outlast._internal.results.report.junit import junit
