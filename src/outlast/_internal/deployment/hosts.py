@@ -177,7 +177,7 @@ class Stack:
 
     def address_of(self, name: str) -> str:
         """Return the address that a host name has in the lab. An unknown name or an address is returned unchanged."""
-        return ({host.name: host.address for host in self.hosts} | self.names).get(name, name)
+        return self.names.get(name) or next((host.address for host in self.hosts if host.name == name), name)
 
     def differ(
         self, file: str, yours: str, lab: str, *, line: int | None = None, decisive: bool = True

@@ -48,7 +48,8 @@ def find_loose_clusters(listing: FileListing) -> tuple[list[LooseCluster], Loose
     Returns the clusters, and a ``LooseCluster`` without members for the files that belong to no cluster but are
     still reviewed.
     """
-    found = _without_link_targets(recognise_files(listing.loose), listing)
+    found = _without_link_targets(recognise_files(listing.loose, listing.skipped), listing)
+    listing.unreadable = {file.path: file.problem for file in found if file.problem and not file.is_template}
     twins = _unused_twins(found)
     found = [file for file in found if file.path not in twins]
     found, listed = _with_fragments(found, [file for file in listing.loose if file.path not in twins])
@@ -63,18 +64,23 @@ def find_loose_clusters(listing: FileListing) -> tuple[list[LooseCluster], Loose
     )
     listed = [file for file in listed if file.path not in unread]
     clusters = _group(managers, projects, usable)
-    finder = CompanionFinder(listed, {file.path: file for file in found})
+    by_path = {file.path: file for file in found}
+    finder = CompanionFinder(listed, by_path)
+    mains = {file.path for file in usable if _is_manager(file) or file.kind == "compose"}
+    mountable = [file for file in listed if file.path not in mains]
     for compose, services in projects.items():
-        _add_project(compose, services, clusters, listed, finder, usable)
+        _add_project(compose, services, clusters, mountable, finder)
     taken = {file.path for cluster in clusters for file in cluster.files}
     others = [
         file for file in usable if file.path not in taken and not _is_manager(file) and file.kind != "compose"
     ]
     unowned = attach_files(others, clusters)
+    recognised = {file.path for file in usable}
+    unrecognised = [file for file in listed if file.path not in recognised]
     for cluster in clusters:
         finder.add_to(cluster, clusters)
-        _add_damaged_peers(cluster, listed, {file.path: file for file in found})
-    unowned += _add_unusable([file for file in found if file not in usable], clusters)
+        _add_damaged_peers(cluster, unrecognised, by_path)
+    unowned += _add_unusable([file for file in found if file.path not in recognised], clusters)
     for file in (file for file in found if "PATRONI_" in file.text):
         for cluster in closest_clusters(file.listed, clusters):
             names = re.findall(r"\bPATRONI_\w+", file.code)
@@ -240,7 +246,6 @@ def _add_project(
     clusters: Sequence[LooseCluster],
     listed: Sequence[ListedFile],
     finder: CompanionFinder,
-    usable: Sequence[FoundFile],
 ) -> None:
     """Add a Compose file and its containers' files to each cluster that has a manager's file in those containers.
 
@@ -254,7 +259,6 @@ def _add_project(
             for cluster in closest_clusters(compose.listed, clusters)
             if cluster.is_near(compose.listed) and _is_supported_by(cluster, services)
         ]
-    foreign = {file.path for file in usable if _is_manager(file) or file.kind == "compose"}
     for cluster in owners:
         cluster.add(compose)
         cluster.container_systems |= {service.system for service in services}
@@ -263,16 +267,17 @@ def _add_project(
         own = [service for service in services if runs and service.name not in cluster.other_services]
         cluster.mounted |= {os.path.realpath(path) for service in own for path in service.inputs}
         for file in listed:
-            if file.path not in foreign and any(service.takes(file) for service in own):
+            if any(service.takes(file) for service in own):
                 companion = finder.companion(file)
                 if not companion.problem or companion.kind or kind_by_name(file.path):
                     cluster.add(companion)
 
 
 def _is_started_by(cluster: LooseCluster, compose: FoundFile, runs: set[FoundFile]) -> bool:
+    if runs.isdisjoint(cluster.files):
+        return False
     homes = {os.path.dirname(member.project) for member in cluster.members if member.project}  # noqa: PTH120
-    is_at_home = not homes or os.path.dirname(compose.path) in homes  # noqa: PTH120
-    return is_at_home and any(file in runs for file in cluster.files)
+    return not homes or os.path.dirname(compose.path) in homes  # noqa: PTH120
 
 
 def _is_supported_by(cluster: LooseCluster, services: Sequence[ComposeService]) -> bool:
@@ -301,7 +306,7 @@ def _add_damaged_peers(
             continue
         if known and known.is_template:
             cluster.left_out.append(known)
-        elif not (known and known.kind) and (damaged := _as_damaged(known or read_whole(file))):
+        elif damaged := _as_damaged(known or read_whole(file)):
             cluster.add(damaged)
 
 

@@ -47,6 +47,7 @@ class CompanionFinder:
         self._by_name: dict[str, list[ListedFile]] = defaultdict(list)
         self._conventional: list[ListedFile] = []
         self._in_trees: list[ListedFile] = []
+        self._closest: dict[str, list[LooseCluster]] = {}
         for file in listed:
             known = recognised.get(file.path)
             if known and known.kind not in ("", "setup", "variables", "postgresql", "pg_hba", "haproxy"):
@@ -63,16 +64,26 @@ class CompanionFinder:
     def add_to(self, cluster: LooseCluster, clusters: Sequence[LooseCluster]) -> None:
         """Add a cluster's companion files to it, including the files that those companions refer to."""
         trees = {_tree_of(file.listed) for file in cluster.files} - {()}
+
+        def closest(files: Sequence[ListedFile]) -> Iterator[ListedFile]:
+            for file in files:
+                if file.path not in self._closest:
+                    self._closest[file.path] = closest_clusters(file, clusters)
+                if cluster in self._closest[file.path]:
+                    yield file
+
         expected = [
-            file for file in self._conventional if cluster.is_near(file) and _is_awaited(file, cluster)
+            file
+            for file in closest(self._conventional)
+            if cluster.is_near(file) and _is_awaited(file, cluster)
         ]
-        expected += [file for file in self._in_trees if _tree_of(file) in trees]
+        expected += [file for file in closest(self._in_trees) if _tree_of(file) in trees]
         seen = {file.path for file in cluster.files}
-        self._add(cluster, [file for file in expected if cluster in closest_clusters(file, clusters)], seen)
+        self._add(cluster, expected, seen)
         for file in cluster.files:  # The list grows during the loop.
             for name in sorted(_names_in(file)):
                 named = [
-                    other for other in self._by_name.get(name, ()) if _may_be_named(other, cluster, clusters)
+                    other for other in closest(self._by_name.get(name, ())) if _may_be_named(other, cluster)
                 ]
                 self._add(cluster, _nearest(named, file, cluster), seen)
 
@@ -127,14 +138,14 @@ def _is_awaited(file: ListedFile, cluster: LooseCluster) -> bool:
     return file.parts[-2:-1] != ("conf.d",) or not cluster.has("patroni")
 
 
-def _may_be_named(file: ListedFile, cluster: LooseCluster, clusters: Sequence[LooseCluster]) -> bool:
+def _may_be_named(file: ListedFile, cluster: LooseCluster) -> bool:
     """Return whether a reference in the cluster's files may mean this file.
 
     A generic name such as ``data`` or ``conf.d`` identifies a file only if the file is near the cluster's own files
     in the directory tree.
     """
     is_specific = "." in file.name and file.parts[-2:-1] != ("conf.d",)
-    return cluster in closest_clusters(file, clusters) and (is_specific or cluster.is_near(file))
+    return is_specific or cluster.is_near(file)
 
 
 def _nearest(named: Sequence[ListedFile], source: FoundFile, cluster: LooseCluster) -> list[ListedFile]:

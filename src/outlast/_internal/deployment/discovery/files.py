@@ -27,6 +27,8 @@ from outlast._internal.deployment.hosts import HostFile
 
 RECOGNISED_MAX: Final = 2000
 TOO_LARGE: Final = f"it is larger than {BYTES_MAX >> 10} KiB, the limit for a configuration file"
+NOT_USED: Final = "no reviewed cluster is known to use it"
+UNRENDERED: Final = "it is a template, which the review does not render"
 ENCRYPTED: Final = "it is encrypted with Ansible Vault"
 _VARIABLE_DIRECTORIES: Final = frozenset({"group_vars", "host_vars"})
 _MANAGED: Final = r"(patroni|etcd|consul|repmgr|pgpool|haproxy|pgbouncer|keepalived|postgresql|pg_hba|sysctl)"
@@ -120,14 +122,21 @@ class FoundFile:
         return file_names.environments_in(self.listed.parts)
 
 
-def recognise_files(listed: Sequence[ListedFile]) -> list[FoundFile]:
-    """Return the files that may belong to a cluster or that mention Patroni's variables. Raises ConfigError."""
+def recognise_files(listed: Sequence[ListedFile], skipped: dict[str, str] | None = None) -> list[FoundFile]:
+    """Return the files that may belong to a cluster or that mention Patroni's variables. Raises ConfigError.
+
+    Args:
+        skipped: Receives the entries of ``FileListing.skipped``.
+    """
     found: list[FoundFile] = []
     count = 0
-    for candidate in candidate_files(listed):
-        if file := _recognised(candidate):
+    for candidate, reason in _reasons_by_name(listed):
+        file = None if reason else _recognised(candidate)
+        if file:
             found.append(file)
             count += bool(file.kind)
+        if skipped is not None and ((file and file.kind) or _looks_like_configuration(candidate)):
+            skipped[candidate.path] = reason or _reason_by_content(file)
         if count > RECOGNISED_MAX:
             raise ConfigError(
                 f"there are more than {RECOGNISED_MAX:,} configuration files",
@@ -139,23 +148,48 @@ def recognise_files(listed: Sequence[ListedFile]) -> list[FoundFile]:
 
 def candidate_files(listed: Sequence[ListedFile]) -> Iterator[ListedFile]:
     """Yield the files that may be configuration, skipping source code, documents, data, samples and backups."""
+    return (file for file, reason in _reasons_by_name(listed) if not reason)
+
+
+def _looks_like_configuration(file: ListedFile) -> bool:
+    return not file.root or (
+        file_names.is_configuration_name(file.name) and not file_names.is_other_material(file.name)
+    )
+
+
+def _reason_by_content(file: FoundFile | None) -> str:
+    if file and (file.is_template or file.problem):
+        return file.problem or UNRENDERED
+    if file and file.is_blank:
+        return "it is empty"
+    return NOT_USED if file and file.kind else "its content is in no format that the review reads"
+
+
+def _reasons_by_name(listed: Sequence[ListedFile]) -> Iterator[tuple[ListedFile, str]]:
+    """Yield each file with the reason why its path rules it out, or with ""."""
     beside: dict[tuple[str, ...], set[str]] = defaultdict(set)
     for file in listed:
         for depth, name in enumerate(file.parts):
             beside[file.parts[:depth]].add(name.lower())
-    is_skipped: dict[tuple[str, ...], bool] = {}
+    spare = {
+        (*parent, name)
+        for *parent, name in filter(None, beside)
+        if file_names.is_spare_directory(name, ())
+        and file_names.is_spare_directory(name, list(beside[tuple(parent)]))
+    }
     for file in listed:
-        directory = file.parts[:-1]
-        if file_names.is_other_material(file.name) or file_names.originals_of(file.name) & beside[directory]:
-            continue
-        if directory not in is_skipped:
-            is_skipped[directory] = any(
-                name in _VARIABLE_DIRECTORIES
-                or file_names.is_spare_directory(name, list(beside[directory[:depth]]))
-                for depth, name in enumerate(directory)
-            )
-        if not file.root or not (is_skipped[directory] or file_names.is_spare_name(file.name)):
-            yield file
+        directory, reason = file.parts[:-1], ""
+        if file_names.is_other_material(file.name):
+            reason = "it is source code, a document or data"
+        elif file_names.originals_of(file.name) & beside[directory] or (
+            file.root and file_names.is_spare_name(file.name)
+        ):
+            reason = "its name marks a sample or a backup copy"
+        elif file.root and not _VARIABLE_DIRECTORIES.isdisjoint(directory):
+            reason = "it is among Ansible's variables"
+        elif file.root and spare and any(file.parts[:depth] in spare for depth in range(len(file.parts))):
+            reason = "it is in a directory of old copies"
+        yield file, reason
 
 
 def _recognised(listed: ListedFile) -> FoundFile | None:

@@ -59,6 +59,13 @@ def shared_depth(first: Sequence[str], second: Sequence[str]) -> int:
 
 
 def _join_same_key(members: Group, backends: Collection[frozenset[str]]) -> list[Group]:
+    # Nothing can separate the nodes of Patroni that share a project and a DCS, so skip comparing each pair.
+    if (
+        members[0].project
+        and members[0].file.kind == "patroni"
+        and len({(own.project, own.stores) for own in members}) == 1
+    ):
+        return [members]
     group_of = {member: [member] for member in members}
     refused: set[tuple[object, ...]] = set()
     for left, right in sorted(combinations(members, 2), key=lambda pair: _affinity(*pair), reverse=True):

@@ -89,6 +89,7 @@ _BY_NAME: Final = {
     "pgbouncer": r"\[(pgbouncer|databases)\]",
     "haproxy": r"(global|defaults|listen|backend|frontend)\b",
     "postgresql": r"[\w.]+[ \t]*[=']",
+    "zookeeper": r"(?i:clientPort|server\.\d)",
     "pg_hba": r"(local|host\w*|include\w*)\s",
 }
 """Weaker patterns for a file that has a format's usual name. One matching line then confirms the format."""

@@ -12,7 +12,6 @@ from outlast._internal.deployment.discovery.file_names import are_usual_director
 from outlast._internal.deployment.discovery.files import FoundFile
 from outlast._internal.deployment.discovery.grouping import Group, is_certain_group, shared_depth
 from outlast._internal.deployment.discovery.kinds import PATRONI_FRAGMENT
-from outlast._internal.deployment.discovery.serving import best_of
 from outlast._internal.deployment.discovery.walk import ListedFile
 from outlast._internal.deployment.formats.settings import FileSetting
 
@@ -109,10 +108,17 @@ class LooseCluster:
         own = (name for member in self.members for name in (member.key.scope, member.name, member.service))
         return words_in([*own, *(host for member in self.members for host in member.hosts)])
 
+    @cached_property
+    def directories(self) -> set[tuple[str, ...]]:
+        """The directories of the members' files, and all directories above them."""
+        return {
+            member.directory[:depth] for member in self.members for depth in range(len(member.directory) + 1)
+        }
+
     def excludes(self, file: ListedFile) -> bool:
         """Return whether a file's path names an environment, such as ``staging``, other than the cluster's."""
-        named = environments_in(file.parts)
-        return bool(named and self._environments) and not named & self._environments
+        named = environments_in(file.parts) if self._environments else frozenset()
+        return bool(named) and not named & self._environments
 
     def closeness(self, file: ListedFile) -> int:
         """Return the most leading directories that a file's path shares with the path of any member's file."""
@@ -142,5 +148,10 @@ class LooseCluster:
 
 def closest_clusters(file: ListedFile, clusters: Sequence[LooseCluster]) -> list[LooseCluster]:
     """Return the clusters closest to ``file`` in the directory tree, ignoring those of another environment."""
-    possible = [cluster for cluster in clusters if not cluster.excludes(file)]
-    return best_of(possible, lambda cluster: (cluster.closeness(file),))
+    for depth in reversed(range(len(file.parts))):
+        directory = file.parts[:depth]
+        if below := [
+            cluster for cluster in clusters if directory in cluster.directories and not cluster.excludes(file)
+        ]:
+            return below
+    return []

@@ -6,6 +6,7 @@ import os
 import re
 from collections import Counter
 from collections.abc import Sequence
+from itertools import chain
 from pathlib import Path
 from typing import Final
 
@@ -56,7 +57,7 @@ def _typeable(text: str) -> str:
 def _numbered(names: Sequence[str]) -> list[str]:
     unique: list[str] = []
     for name in names:
-        candidates = (name, *(f"{name}-{number}" for number in range(2, 2 * len(names) + 2)))
+        candidates = chain([name], (f"{name}-{number}" for number in range(2, 2 * len(names) + 2)))
         unique.append(
             next(own for own in candidates if own not in unique and (own == name or own not in names))
         )

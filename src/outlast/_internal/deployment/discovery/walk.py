@@ -18,7 +18,7 @@ from typing import Final
 from outlast._internal.base.config.formats.text import decode_leniently
 from outlast._internal.base.config.user_files import read_bounded
 from outlast._internal.base.errors import ConfigError
-from outlast._internal.deployment.discovery.file_names import is_spare_directory
+from outlast._internal.deployment.discovery.file_names import is_spare_directory, kind_by_name
 
 ENTRIES_MAX: Final = 200_000
 _HOSTS_BYTES_MAX: Final = 1 << 16
@@ -73,12 +73,16 @@ class FileListing:
         loose: The files that are not in ``on_hosts``. Their location does not show which host uses them.
         on_hosts: The files of a "directory of hosts", which has a ``hosts`` file and one subdirectory for each
             host.
+        skipped: Why the review leaves out each candidate file or directory, unless a cluster turns out to use it.
+        unreadable: Why each of the loose files that cannot be read is unreadable.
     """
 
     top: str
     loose: list[ListedFile] = field(default_factory=list)
     on_hosts: list[ListedFile] = field(default_factory=list)
     host_directories: list[str] = field(default_factory=list)
+    skipped: dict[str, str] = field(default_factory=dict)
+    unreadable: dict[str, str] = field(default_factory=dict)
 
 
 def list_files(arguments: Sequence[str]) -> FileListing:
@@ -132,9 +136,15 @@ def _walk(listing: FileListing, root: str, root_parts: tuple[str, ...]) -> None:
         if holds_hosts and not any(is_spare_directory(name, ()) for name in parts[len(root_parts) :]):
             listing.host_directories.append(directory)
         for name, entry in entries.items():
-            if name in _VENDORED or (name.startswith(".") and name not in _HIDDEN_CREDENTIALS):
-                continue
             path = name if directory == "." else os.path.join(directory, name)
+            if name in _VENDORED or (name.startswith(".") and name not in _HIDDEN_CREDENTIALS):
+                if (
+                    not is_on_host
+                    and name != ".git"
+                    and (entry.is_dir(follow_symlinks=False) or kind_by_name(name))
+                ):
+                    listing.skipped[path] = "it is hidden or vendored"
+                continue
             if not entry.is_dir(follow_symlinks=False):
                 files = listing.on_hosts if is_on_host or holds_hosts else listing.loose
                 files.append(ListedFile(path, (*parts, name), root, entry.is_file(follow_symlinks=False)))

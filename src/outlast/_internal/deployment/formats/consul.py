@@ -11,7 +11,7 @@ from outlast._internal.base.config.formats.base import DEPTH_MAX
 from outlast._internal.base.config.formats.cache import parsed_once
 
 _TOKEN: Final = re.compile(
-    r"(?P<skipped>\s+|(?:#|//)[^\n]*|/\*.*?(?:\*/|\Z))"
+    r"(?P<skipped>\s+|(?:#|//|```)[^\n]*|/\*.*?(?:\*/|\Z))"
     r'|"(?>(?:[^"\\\n]|\\.)*)"?|<<-?(?P<tag>\w++).*?(?:^[ \t]*(?P=tag)\r?$|\Z)|[\w.+-]+|.',
     re.DOTALL | re.MULTILINE,
 )

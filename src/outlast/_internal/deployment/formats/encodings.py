@@ -4,18 +4,16 @@ from __future__ import annotations
 
 import codecs
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
-from outlast._internal.base.config.formats.text import QUOTED, without_comment
+from outlast._internal.base.config.formats.text import without_comment
 from outlast._internal.base.text_encoding import detect_encoding
 
 _BAD_BYTE: Final = re.compile("[\udc80-\udcff]")
 _LONE_CR: Final = re.compile(r"\r[^\r\n]")
-_PROSE: Final = re.compile(r"(?<!\S)(?:!|//|Description=|(?:description|show-desc|realm) ).*")
-_BEFORE_VALUE: Final = re.compile(r"[ \t]*+[\w.%*-]*+[ \t]*+=?[ \t]*+\u00a0\s*\S")
 
 
 class EncodingFlaw(Enum):
@@ -67,17 +65,6 @@ def encoding_flaws(content: bytes) -> dict[EncodingFlaw, int]:
     if text.rstrip(" \t\r\n").endswith("\0"):
         flaws[EncodingFlaw.NUL_AT_END] = len(lines)
     return flaws
-
-
-def no_break_spaces(text: str) -> Iterator[tuple[int, bool]]:
-    """Yield each line with a no-break space outside comments and quotes, and whether it must be a plain space.
-
-    Inside the value of a setting it may be intended, as in a password. Descriptions are skipped.
-    """
-    for number, line in enumerate(text.split("\n") if "\u00a0" in text else (), start=1):
-        code = QUOTED.sub("''", without_comment(_PROSE.sub("", line)))
-        if "\u00a0" in code:
-            yield number, _BEFORE_VALUE.match(code) is not None
 
 
 def _is_comment(line: str) -> bool:

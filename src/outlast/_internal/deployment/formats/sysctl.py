@@ -16,5 +16,8 @@ def kernel_settings(sources: Iterable[Source]) -> dict[str, FileSetting]:
             name, equals, value = line.partition("=")
             if equals and not line.lstrip().startswith(("#", ";")):
                 key = name.strip().removeprefix("-").replace("/", ".")
-                settings[key] = FileSetting("sysctl", source.file, number, (key,), value.strip())
+                # The kernel reads the numbers that it expects, so a comment after them does no harm.
+                settings[key] = FileSetting(
+                    "sysctl", source.file, number, (key,), value.partition(" #")[0].strip()
+                )
     return settings

@@ -412,7 +412,10 @@ class _ContainerHost:
 
     def _supply_unit(self, config: str) -> None:
         container = self.container
-        restart = _RESTART.get((container.text("restart") or "").partition(":")[0], "no")
+        policy = container.text("restart")
+        restart = _RESTART.get((policy or "").partition(":")[0], "no")
+        if policy and restart == "no" and policy.lower() not in ("no", "none", "never", "false"):
+            raise policy.at.error("restart must be no, always, on-failure or unless-stopped")
         unit = f"[Service]\nUser={'root' if self.program == 'haproxy' else 'postgres'}\nEnvironmentFile={_VARIABLES}\n"
         unit += f"ExecStart={_START} {quote(config)}\nRestart={restart}\nRestartSec=1\nStartLimitBurst=0\n"
         # As in a container, all processes die with the main one.

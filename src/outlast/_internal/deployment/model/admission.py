@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 from functools import lru_cache
@@ -128,6 +128,14 @@ def refusal(
             break
     is_editable = all(login) and not any(is_secret(option.partition("=")[0]) for option in new.options)
     return place.at, insert_rule(place.at, new) if is_editable else None
+
+
+def with_distinct_hba(nodes: Iterable[DatabaseNode]) -> list[DatabaseNode]:
+    """Return the first node with each list of pg_hba rules. The others admit the same clients as one of these."""
+    firsts: dict[object, DatabaseNode] = {}
+    for node in nodes:
+        firsts.setdefault((node.version, *((at.key, at.text, at.is_certain) for at in node.hba)), node)
+    return list(firsts.values())
 
 
 def remote_refusal(node: DatabaseNode, login: tuple[str, str]) -> FileSetting | None:

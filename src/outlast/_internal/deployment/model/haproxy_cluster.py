@@ -7,9 +7,11 @@ clusters, the cluster with more enabled servers in that backend owns it.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from enum import IntEnum
+from functools import cached_property
 from typing import NamedTuple
 
 from outlast._internal.deployment.formats.haproxy.sections import Section, Server
@@ -40,7 +42,7 @@ class NodeEndpoint(NamedTuple):
     api_port: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class ClusterEndpoints:
     """The addresses at which a proxy can reach one cluster.
 
@@ -87,7 +89,7 @@ class ClusterEndpoints:
 
     def has_host(self, server: Server) -> bool:
         """Return whether a server is certainly on the host of a node."""
-        return any(self._host_fit(server, node) is _Agreement.YES for node in self.nodes)
+        return bool(self._nodes_at(server))
 
     def _possible_backends(self, sections: Sequence[Section]) -> list[Section]:
         databases = [section for section in sections if self.is_database(section)]
@@ -98,25 +100,37 @@ class ClusterEndpoints:
         if section.kind not in ("backend", "listen") or section.is_disabled or not section.servers:
             return False
         return section.leads_to in ("postgresql", "pooler") or any(
-            self._host_fit(server, node) is _Agreement.YES and server.port in (node.port, *self.pooler_ports)
+            server.port in (node.port, *self.pooler_ports)
             for server in section.servers
-            for node in self.nodes
+            for node in self._nodes_at(server)
             if server.port
         )
 
     def leads_here(self, backend: Section, server: Server) -> bool:
         """Return whether a server is certainly one of the nodes."""
-        return self._agreement(backend, server) is _Agreement.YES
+        return any(self._port_fit(backend, server, node) is _Agreement.YES for node in self._nodes_at(server))
 
     def strangers(self, backend: Section) -> list[Server]:
         """Return the servers of a backend that are certainly not nodes of this cluster."""
-        if not self.nodes:
-            return []
-        return [
-            server
-            for server in backend.servers
-            if self._agreement(backend, server) is _Agreement.NO or self.is_rivals(backend, server)
-        ]
+        return [server for server in backend.servers if self.is_stranger(backend, server)]
+
+    def is_stranger(self, backend: Section, server: Server) -> bool:
+        """Return whether a server is certainly not a node of this cluster."""
+        return bool(self.nodes) and (
+            self._agreement(backend, server) is _Agreement.NO or self.is_rivals(backend, server)
+        )
+
+    @cached_property
+    def _nodes_by_host(self) -> dict[str, list[NodeEndpoint]]:
+        """The nodes for which ``_host_fit`` is certain, by the host of the server."""
+        nodes = defaultdict[str, list[NodeEndpoint]](list)
+        for node in self.nodes:
+            for name in {node.host, node.name} - {""}:
+                nodes[name].append(node)
+        return nodes
+
+    def _nodes_at(self, server: Server) -> list[NodeEndpoint]:
+        return self._nodes_by_host[self.addresses.machine(server.database_host)]
 
     def is_rivals(self, backend: Section, server: Server) -> bool:
         """Return whether a server's host and ports match a node of another cluster, but no node of this cluster."""
@@ -130,9 +144,7 @@ class ClusterEndpoints:
         goes to the node's REST API port.
         """
         check_port = backend.check_port(server)
-        for node in self.nodes:
-            if self._host_fit(server, node) is not _Agreement.YES:
-                continue
+        for node in self._nodes_at(server):
             if check_port and node.api_port:
                 if check_port == node.api_port and (server.port == node.port or server.is_pooler):
                     return True
@@ -174,12 +186,16 @@ class ClusterEndpoints:
         )
 
     def _agreement(self, backend: Section, server: Server) -> _Agreement:
+        if self.leads_here(backend, server):
+            return _Agreement.YES
         fits = (
             min(self._host_fit(server, node), self._port_fit(backend, server, node)) for node in self.nodes
         )
         return max(fits, default=_Agreement.NO)
 
     def _fit(self, backend: Section) -> _BackendFit:
+        if any(self.leads_here(backend, server) for server in backend.servers):
+            return _BackendFit(_Agreement.YES, _Agreement.YES, _Agreement.YES)
         fits = [_BackendFit(_Agreement.NO, _Agreement.NO, _Agreement.NO)]
         for server in backend.servers:
             for node in self.nodes:

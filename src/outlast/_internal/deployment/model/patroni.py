@@ -10,9 +10,11 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Final
+from itertools import chain, product
+from typing import Final, Literal
 
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.addresses import host_and_port
 from outlast._internal.deployment.formats.patroni import VARIABLE_SETTINGS, read_local_settings
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
 from outlast._internal.deployment.formats.unknown import is_known
@@ -20,7 +22,7 @@ from outlast._internal.deployment.formats.yaml import YamlLimitError, read_yaml
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.addresses import AddressBook
 from outlast._internal.deployment.model.nodes import DatabaseNode
-from outlast._internal.deployment.model.patroni_addresses import PatroniAddress
+from outlast._internal.deployment.model.patroni_addresses import AdvertisedAddress, PatroniAddress
 from outlast._internal.deployment.model.patroni_dynamic import (
     DERIVED_PARAMETERS,
     SHARED_PARAMETERS,
@@ -216,17 +218,30 @@ class PatroniDeployment:
         """Each dynamic configuration in the user's files that may take effect."""
         return [self.live] if self.live else [node.dynamic for node in self.nodes]
 
+    @cached_property
+    def _advertised(self) -> dict[tuple[str, str], list[AdvertisedAddress]]:
+        """The nodes' addresses, by scope and section."""
+        advertised: dict[tuple[str, str], list[AdvertisedAddress]] = {}
+        for local, section in product(self.configs, ("postgresql", "restapi")):
+            at = local.settings[f"{section}.connect_address"]
+            address = AdvertisedAddress(
+                local.settings, at, at.text, self.addresses.machine(host_and_port(at.text)[0])
+            )
+            advertised.setdefault((local.settings["scope"].text, section), []).append(address)
+        return advertised
+
+    def _address(
+        self, section: Literal["postgresql", "restapi"], local: PatroniLocalConfig
+    ) -> PatroniAddress:
+        cluster = self._advertised[local.settings["scope"].text, section]
+        return PatroniAddress(section, local.settings, cluster, self.addresses)
+
     def _node(self, service: HostService, local: PatroniLocalConfig) -> PatroniNode:
         group = self.configs
         dynamic = self.live or PatroniDynamicConfig(_seed_for(local, group), self.oldest_version)
         section = local.postgresql(dynamic)
         files = _server_files(service, section)
-        scope = local.settings["scope"].text
-        peers = [
-            other.settings for other in group if other is not local and other.settings["scope"].text == scope
-        ]
-        address = PatroniAddress("postgresql", local.settings, peers, self.addresses)
-        api_address = PatroniAddress("restapi", local.settings, peers, self.addresses)
+        address, api_address = self._address("postgresql", local), self._address("restapi", local)
         certificate = local.settings["restapi.certfile"]
         return PatroniNode(
             name=local.name.text or address.host,
@@ -256,10 +271,10 @@ def founding_seed(group: Sequence[PatroniLocalConfig]) -> FileSettings:
 
     If no node can, use the first node that has this section.
     """
-    founders = [local for local in group if local.can_bootstrap] or [
-        local for local in group if local.seed.root
-    ]
-    return founders[0].seed if founders else FileSettings(FileSetting("patroni", ""))
+    founders = chain(
+        (local for local in group if local.can_bootstrap), (local for local in group if local.seed.root)
+    )
+    return next((local.seed for local in founders), FileSettings(FileSetting("patroni", "")))
 
 
 def _seed_for(local: PatroniLocalConfig, group: Sequence[PatroniLocalConfig]) -> FileSettings:

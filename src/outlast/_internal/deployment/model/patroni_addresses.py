@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from enum import Enum, auto
-from typing import Final, Literal
+from typing import Final, Literal, NamedTuple
 
 from outlast._internal.deployment.formats.addresses import host_and_port
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
@@ -30,6 +30,15 @@ class AddressFlaw(Enum):
     OTHER_PORT = auto()
 
 
+class AdvertisedAddress(NamedTuple):
+    """The ``connect_address`` in a node's settings, with its text and its normalised host."""
+
+    node: FileSettings
+    at: FileSetting
+    text: str
+    host: str
+
+
 class PatroniAddress:
     """The settings ``listen`` and ``connect_address`` of PostgreSQL or of the REST API.
 
@@ -47,7 +56,7 @@ class PatroniAddress:
         self,
         section: Literal["postgresql", "restapi"],
         settings: FileSettings,
-        peers: Sequence[FileSettings],
+        cluster: Sequence[AdvertisedAddress],
         book: AddressBook,
     ) -> None:
         self.section, self._book = section, book
@@ -61,10 +70,10 @@ class PatroniAddress:
         self._api_bound_host = self._host_in(settings["restapi.listen"])
         self._api_host = self._host_in(settings["restapi.connect_address"])
 
-        others = [peer[f"{section}.connect_address"] for peer in peers]
+        peers, text = [other for other in cluster if other.node is not settings], self.connect.text
         self.has_peers = bool(peers)
-        self.peer_hosts = {self._host_in(other) for other in others} - {"", "localhost"}
-        self.twin = next((other for other in others if other and other.text == self.connect.text), None)
+        self.peer_hosts = {peer.host for peer in peers} - {"", "localhost"}
+        self.twin = next((peer.at for peer in peers if peer.text == text and peer.at), None)
         own = self.bound_host if ip_version(self.bound_host) else self._api_host
         self.own_host = "" if own in (*self.peer_hosts, "localhost") else own
         self.flaw = self._find_flaw() if self.connect.is_certain else None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import unicodedata
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -54,11 +55,13 @@ class OperatorManifests:
     Attributes:
         errors: The syntax errors and exceeded limits in the operators' documents that are not templates.
         files: The files with an operator's resource or one of ``errors``, except those with an unread template.
+        templates: The files with an unread template.
     """
 
     clusters: list[OperatedCluster] = field(default_factory=list)
     errors: list[ConfigError] = field(default_factory=list)
     files: set[str] = field(default_factory=set)
+    templates: set[str] = field(default_factory=set)
 
     def named(self, name: str) -> list[OperatedCluster]:
         """Return the cluster with this unique name, or else all clusters whose resource has this name."""
@@ -105,7 +108,8 @@ def manifests_in(
     found, unread = OperatorManifests(), list[ManifestDocument]()
     resources = [resource for source in sources for resource in _resources(source, found.errors, unread)]
     found.files = {resource.file for resource in resources} | {error.file or "" for error in found.errors}
-    found.files -= {document.file for document in unread}
+    found.templates = {document.file for document in unread}
+    found.files -= found.templates
     if not any((resource.group, resource.kind) in CLUSTER_TYPES for resource in resources):
         return found
     values = _with_overlays(resources, OverlayGraph(sources))
@@ -149,6 +153,13 @@ def _reviewed(document: ManifestDocument) -> list[ManifestResource]:
     resources = _parsed(document)
     if _API_VERSION.search(document.text) and (line := line_with_no_break_space(document.text)):
         raise ConfigError(NO_BREAK_SPACE, file=document.file, line=document.line + line - 1)
+    for resource in resources:
+        letters = re.sub(r"\W", "", unicodedata.normalize("NFKC", resource.kind)).lower()
+        for group, kind in CLUSTER_TYPES:
+            if group == resource.group and kind.lower() == letters and kind != resource.kind:
+                raise ConfigError(
+                    f"the kind must be spelt {kind}", file=document.file, line=resource.line_of("kind")
+                )
     return list(filter(is_reviewed, resources))
 
 

@@ -26,7 +26,7 @@ from outlast._internal.deployment.hosts import (
     Stack,
     StackHost,
 )
-from outlast._internal.deployment.services import configured_services, running, with_units
+from outlast._internal.deployment.services import STORES, configured_services, running, with_units
 from outlast._internal.deployment.stack.patches import created_files
 from outlast._internal.deployment.stack.version_listing import note_unlisted_patroni, read_versions
 
@@ -138,10 +138,15 @@ def _read_line(stack: Stack, at: At, line: str, *, for_review: bool) -> None:
         raise at.error("the name of the host or its interface is missing or invalid")
     if repeated := [name for name in names if name in stack.names]:
         raise at.error(f"the name {repeated[0]} is used twice")
+    is_repeated = written in stack.names.values()
     stack.names |= dict.fromkeys(names, written)
     root = Path(stack.origin)
     directory = next((name for name in names if (root / name).is_dir()), None)
-    owners = [host.name for host in stack.hosts if any(own.ip == address.ip for own in host.addresses)]
+    owners = [
+        host.name
+        for host in stack.hosts
+        if is_repeated and any(own.ip == address.ip for own in host.addresses)
+    ]
     if owners and (directory or CLIENT in names or "host" in options):
         raise at.error(f"{written} already belongs to {owners[0]}")
     if "host" in options:
@@ -210,6 +215,9 @@ def _read_host(stack: Stack, host: StackHost, top: Path, *, for_review: bool) ->
             relative = Path(created).relative_to(top.resolve())
             host.files[f"/{relative}"] = HostFile(content, str(top / relative))
     _note_unreadable(stack, host, top, skipped)
+    for name, file in host.files.items():
+        if not file.content.strip() and kind_by_name(name) in ("keepalived", "vip-manager", *STORES):
+            stack.unused[file.origin] = "empty"
 
 
 def _note_unreadable(stack: Stack, host: StackHost, top: Path, skipped: dict[str, str]) -> None:

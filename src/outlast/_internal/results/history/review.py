@@ -51,6 +51,18 @@ class ReviewedCluster:
     outage_limit_s: float | None
 
 
+FileState = Literal["read", "rejected", "skipped"]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FileRecord:
+    """What the review did with one of the user's files, and why."""
+
+    file: str
+    state: FileState
+    reason: str
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FileReviews:
     """The combined review results for all clusters in a set of files."""
@@ -59,6 +71,7 @@ class FileReviews:
     items: tuple[ReviewItem, ...]
     ignored_by_option: tuple[ReviewItem, ...] = ()
     ignored_by_comment: tuple[ReviewItem, ...] = ()
+    files: tuple[FileRecord, ...] = ()
     has_manifests: bool = False
     """Whether any cluster is defined by a Kubernetes operator's manifest.
 
@@ -86,6 +99,7 @@ class FileReviews:
                 for cluster in self.clusters
             ),
             items=items(self.items),
+            files=tuple(replace(record, file=record.file.replace(old, new)) for record in self.files),
             ignored_by_option=items(self.ignored_by_option),
             ignored_by_comment=items(self.ignored_by_comment),
         )

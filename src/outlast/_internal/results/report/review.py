@@ -78,7 +78,7 @@ def _add_trade_offs(out: Lines, review: Sequence[ReviewItem]) -> None:
         out.prose(f"{first_place(places)}: {sentence(item.summary)} [{item.rule}]", lead=lead)
 
 
-def print_review(console: Console, review: FileReviews) -> None:
+def print_review(console: Console, review: FileReviews, *, lists_files: bool = False) -> None:
     """Print a standalone review report, grouped by cluster if there are several clusters."""
     out = Lines(console, 3, 0)
     ignored = f" It ignored {plural(len(merged(review.ignored)), 'finding')}." if review.ignored else ""
@@ -88,8 +88,11 @@ def print_review(console: Console, review: FileReviews) -> None:
         add_review(out, review.items)
     else:
         said: set[tuple[str, str]] = set()
+        by_cluster: dict[str, list[ReviewItem]] = {}
+        for item in review.items:
+            by_cluster.setdefault(item.cluster, []).append(item)
         for cluster in review.clusters:
-            own = [item for item in review.items if item.cluster == cluster.name]
+            own = by_cluster.get(cluster.name, [])
             count = counted([item for item in own if not item.is_trade_off])
             out.heading(f"Cluster {cluster.name}: {count or ('only trade-offs' if own else 'nothing found')}")
             files = ", ".join(cluster.files[:_FILES_SHOWN])
@@ -101,4 +104,18 @@ def print_review(console: Console, review: FileReviews) -> None:
             out.heading("In no cluster")
             _add_findings(out, rest, said)
         _add_trade_offs(out, review.items)
+    _add_files(out, review, lists_all=lists_files)
     out.print()
+
+
+def _add_files(out: Lines, review: FileReviews, *, lists_all: bool) -> None:
+    """List what became of every file, or else only the rejected files for which no error was shown."""
+    named = {item.file for item in review.items if item.severity == "error"}
+    records = [
+        own for own in review.files if lists_all or (own.state == "rejected" and own.file not in named)
+    ]
+    if records:
+        out.heading("Files")
+    for record in records:
+        style = "yellow" if record.state == "rejected" else "dim"
+        out.prose(f"{record.file}: {record.reason}", lead=(f"{record.state:9}", style))

@@ -13,6 +13,7 @@ from outlast._internal.base.wording import plural
 from outlast._internal.deployment.discovery.file_names import is_other_material
 from outlast._internal.deployment.discovery.files import FoundFile
 from outlast._internal.deployment.discovery.unreviewable import IsWorkable
+from outlast._internal.deployment.formats.errors import YamlLimitError
 from outlast._internal.deployment.formats.settings import Edit, FileSetting
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
@@ -29,6 +30,7 @@ from outlast._internal.deployment.stack.patches import patched
 from outlast._internal.deployment.stack.ranking import rank_of_manifest
 from outlast._internal.results.history.review import FileReviews, ReviewedCluster, ReviewItem
 from outlast._internal.review.engine import check_deployment, item_of
+from outlast._internal.review.files.ledger import FileLedger
 from outlast._internal.review.files.neighbours import neighbours_of
 from outlast._internal.review.files.observed import review_facts
 from outlast._internal.review.files.reading import read_deployment, read_stray
@@ -105,7 +107,7 @@ def review_found(
     clusters: list[ReviewedCluster] = []
     items: list[ReviewItem] = []
     in_comments: set[ReviewItem] = set()
-    manifests = found.manifests
+    manifests, ledger = found.manifests, FileLedger(found)
     operated = found.operated(cluster)
     is_only_operated = bool(cluster and operated)
     subjects = () if is_only_operated else subjects_of(found, cluster)
@@ -122,6 +124,7 @@ def review_found(
         in_comments |= {replace(item, cluster=name) for item in findings.ignored_by_comments()}
         if isinstance(subject, UserCluster):
             clusters.append(_summary(subject, findings.deployment))
+        ledger.add(findings.deployment, name)
     if not found.clusters and not manifests.files:
         nowhere = Problem(FileSetting("", found.arguments[0]))
         items.append(item_of(NO_MANAGER, nowhere, Deployment(Stack(""))))
@@ -138,6 +141,7 @@ def review_found(
         items=tuple(item for item in items if item.rule not in ignore and item not in in_comments),
         ignored_by_option=tuple(item for item in items if item.rule in ignore and item not in in_comments),
         ignored_by_comment=tuple(item for item in items if item in in_comments),
+        files=ledger.records(items),
         has_manifests=bool(operated),
     )
 
@@ -171,8 +175,11 @@ def _not_reviewed(reasons: Mapping[str, str]) -> list[ReviewItem]:
 
 def _syntax_errors(manifests: OperatorManifests) -> Iterator[ReviewItem]:
     for error in manifests.errors:
-        problem = Problem(FileSetting("", error.file or "", error.line), {"reason": error.reason})
-        yield item_of(SYNTAX, problem, Deployment(Stack("")))
+        reason = f"{error.reason}; {error.hint}" if error.hint else error.reason
+        problem = Problem(FileSetting("", error.file or "", error.line), {"reason": reason})
+        yield item_of(
+            UNREADABLE_FILE if isinstance(error, YamlLimitError) else SYNTAX, problem, Deployment(Stack(""))
+        )
 
 
 def _unused_arguments(

@@ -13,8 +13,22 @@ from outlast._internal.deployment.stack.clusters import UserCluster
 
 
 def neighbours_of(cluster: UserCluster, clusters: Sequence[UserCluster]) -> list[NeighbourCluster]:
-    """Describe each other cluster in `clusters` in relation to `cluster`."""
-    return [_seen_from(cluster, other) for other in clusters if other is not cluster]
+    """Describe each other cluster in `clusters` that may interfere with `cluster`.
+
+    Those share its DCS and scope, or a proxy. If its own nodes disagree about the DCS or the scope, any cluster may.
+    """
+    is_divided = len({(member.stores, member.key) for member in cluster.members}) != 1
+    stores, proxies = (
+        frozenset().union(*(member.stores for member in cluster.members)),
+        set(_files(cluster, "haproxy")),
+    )
+    neighbours = []
+    for other in clusters:
+        shares_key = other.scope == cluster.scope and any(member.stores & stores for member in other.members)
+        shares_proxy = other.loose is not None and not proxies.isdisjoint(other.loose.files)
+        if other is not cluster and (is_divided or shares_key or shares_proxy):
+            neighbours.append(_seen_from(cluster, other))
+    return neighbours
 
 
 def _seen_from(cluster: UserCluster, other: UserCluster) -> NeighbourCluster:

@@ -21,7 +21,7 @@ from outlast._internal.base.private_files import write_private
 from outlast._internal.deployment.discovery.files import TOO_LARGE
 from outlast._internal.deployment.formats.manifests import MANIFEST_BYTES_MAX
 from outlast._internal.frontends.cli.console import OUT
-from outlast._internal.frontends.cli.output import print_json
+from outlast._internal.frontends.cli.output import MANNER, print_json
 from outlast._internal.places.as_written.reading.arguments import is_cluster_file
 from outlast._internal.results.history.review import FileReviews
 from outlast._internal.results.report.review import print_review
@@ -118,7 +118,12 @@ def write_sarif(review: FileReviews, file: str) -> None:
 def show_review(review: FileReviews, *, as_json: bool) -> None:
     """Print the result of ``--review-only``, as text or JSON."""
     if not as_json:
-        print_review(OUT, review)
+        print_review(OUT, review, lists_files=MANNER.verbose)
         return
-    parts = {"clusters": review.clusters, "review": review.items, "ignored": review.ignored}
+    parts = {
+        "clusters": review.clusters,
+        "review": review.items,
+        "ignored": review.ignored,
+        "files": review.files,
+    }
     print_json({key: [document_of(entry) for entry in entries] for key, entries in parts.items()})

@@ -15,10 +15,9 @@ from outlast._internal.deployment.formats.encodings import (
     WITHOUT_BOM,
     EncodingFlaw,
     encoding_flaws,
-    no_break_spaces,
 )
 from outlast._internal.deployment.formats.settings import FileSetting
-from outlast._internal.deployment.formats.yaml import line_with_no_break_space
+from outlast._internal.deployment.formats.stray_text import stray_text
 from outlast._internal.deployment.hosts import HostFile
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.program_files import ScriptCall
@@ -210,27 +209,24 @@ def check_encodings(deployment: Deployment) -> Iterator[Problem]:
 
 
 @ReviewRule(
-    name="no-break-space",
-    title="A line has a no-break space in place of a space",
+    name="stray-text",
+    title="A line has a no-break space, or other text that its program does not skip",
     severity="error",
-    summary="This line has a no-break space (U+00A0), which only looks like a space",
-    consequence="The program takes it for part of a name or a value, so it rejects or misreads the line.",
-    correction="Replace it with a plain space, here and on any later line.",
-    source='haproxy -c reports "unknown keyword"; PyYAML and the scanner of PostgreSQL read it as a letter',
+    summary="This line has {what}",
+    consequence="The program takes that for part of a name or a value, so it rejects or misreads the line.",
+    correction="Type the line again without it, and check the rest of the file for the same.",
+    source='haproxy -c reports "unknown keyword" for a no-break space; systemd.syntax(7); java.util.Properties',
     example=RuleExample(
         cluster="patroni", files="haproxy.cfg", bad=r"  mode\xc2\xa0tcp", good="  mode tcp", has_escapes=True
     ),
 )
-def check_spaces(deployment: Deployment) -> Iterator[Problem]:
-    """Report one no-break space in each file. Text that was copied from a web page often has them."""
+def check_stray_text(deployment: Deployment) -> Iterator[Problem]:
+    """Report one line with stray text in each file. Text that was copied from a web page often has some."""
     files = [(owner.kind, owner.file) for owner in deployment.program_files]
     if live := deployment.stack.live_settings:
         files.append(("patronictl", live))
     for kind, file in files:
-        text = file.as_written.text
-        if kind not in ("patroni", "patronictl", "etcd", "vip-manager", "compose"):
-            line, is_certain = max(no_break_spaces(text), key=lambda found: found[1], default=(0, False))
-        else:
-            line, is_certain = line_with_no_break_space(text) or 0, True
-        if line:
-            yield Problem(FileSetting(kind, file.origin, line), is_certain=is_certain)
+        if found := stray_text(file.as_written.text, kind):
+            yield Problem(
+                FileSetting(kind, file.origin, found.line), {"what": found.what}, is_certain=found.is_certain
+            )

@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Final
 
+from outlast._internal.base.config.formats.base import UnrenderedError
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.kinds import kind_of
 from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.formats.yaml import is_malformed
 from outlast._internal.deployment.hosts import PlacementLimitError
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rules.deployment.shared import SYNTAX
 
 _OWN_LIMIT: Final = "This is a limit of Outlast, not a finding about your files."
 UNREADABLE_FILE: Final = ReviewRule(
@@ -62,6 +69,19 @@ def check_placed(deployment: Deployment) -> Iterator[Problem]:
             "advice": _OWN_LIMIT if is_limit else "Correct that if it is a mistake.",
         }
         yield Problem(FileSetting("", error.file or deployment.stack.origin, error.line), words)
+
+
+@SYNTAX
+def check_compose_syntax(deployment: Deployment) -> Iterator[Problem]:
+    """Report a cluster's Compose file that is not YAML."""
+    error = deployment.placement_error
+    if error is None or isinstance(error, UnrenderedError) or not error.file:
+        return
+    with suppress(ConfigError):
+        text = Source.read(error.file).text
+        if kind_of(error.file, text) == "compose" and is_malformed(text):
+            reason = f"{error.reason}; {error.hint}" if error.hint else error.reason
+            yield Problem(FileSetting("compose", error.file, error.line), {"reason": reason})
 
 
 @ReviewRule(

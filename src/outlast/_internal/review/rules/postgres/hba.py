@@ -9,7 +9,7 @@ from typing import Final
 from outlast._internal.deployment.formats.hba import REPLICATION
 from outlast._internal.deployment.formats.hba_editing import repair_rule
 from outlast._internal.deployment.formats.settings import FileSetting
-from outlast._internal.deployment.model.admission import parse_hba, refusal, remote_refusal
+from outlast._internal.deployment.model.admission import parse_hba, refusal, remote_refusal, with_distinct_hba
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.parameters import ServerParameters
@@ -48,6 +48,7 @@ def _refused_logins(deployment: Deployment, purpose: str) -> Iterator[Problem]:
     """
     nodes = deployment.nodes
     hosts = [node.host for node in nodes if node.host]
+    distinct = with_distinct_hba(nodes)
     for client in nodes:
         login = client.logins.get(purpose)
         if login is None or _may_be_on_loopback(client):
@@ -63,6 +64,8 @@ def _refused_logins(deployment: Deployment, purpose: str) -> Iterator[Problem]:
             # uncertain, because the nodes may share a host and connect over loopback.
             if at := remote_refusal(client, login):
                 yield Problem(at, words, is_certain=False)
+            continue
+        if not any(refusal(server, login, client.host, deployment.addresses) for server in distinct):
             continue
         answers = {
             server: refusal(server, login, client.host, deployment.addresses, hosts) for server in nodes

@@ -12,7 +12,7 @@ from typing import Final
 from outlast._internal.deployment.formats.hba import REPLICATION, HbaRule
 from outlast._internal.deployment.formats.pgbouncer import secret_form
 from outlast._internal.deployment.formats.settings import FileSetting
-from outlast._internal.deployment.model.admission import parse_hba, refusal
+from outlast._internal.deployment.model.admission import parse_hba, refusal, with_distinct_hba
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
@@ -147,7 +147,7 @@ def check_admitted_clients(deployment: Deployment) -> Iterator[Problem]:
     """
     problems: dict[str, Problem] = {}
     nodes = [node for node in deployment.nodes if node.may_lead and node.host]
-    for node, other in permutations(nodes, 2):
+    for node, other in product(nodes, with_distinct_hba(nodes)):
         own_rules = parse_hba(node.hba, node.version).rules
         other_rules = parse_hba(other.hba, other.version).rules
         # Equal lists admit the same clients. Skipping them matters, because the search below takes quadratic time.

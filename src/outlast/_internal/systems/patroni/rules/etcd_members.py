@@ -64,6 +64,16 @@ def check_syntax(deployment: Deployment) -> Iterator[Problem]:
         if error := member.failure:
             at = replace(member.options.root, line=error.line, is_certain=member.is_refused)
             yield Problem(at, {"reason": error.reason})
+        for option in ("election-timeout", "heartbeat-interval", "snapshot-count", "quota-backend-bytes"):
+            if (
+                member[option].key == option
+                and member.states_literally(option)
+                and isinstance(member[option].value, str)
+            ):
+                yield Problem(member[option], {"reason": f"{option} must be a number without quotes"})
+        state = "initial-cluster-state"
+        if member.states_literally(state) and member.value(state) not in ("new", "existing"):
+            yield Problem(member[state], {"reason": f"{member[state].key} must be new or existing"})
 
 
 @MISSPELT_KEY

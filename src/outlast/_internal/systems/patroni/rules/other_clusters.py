@@ -86,6 +86,16 @@ def check_one_etcd(deployment: Deployment) -> Iterator[Problem]:
     uncertain if one cluster is listed by host name and the other by IP address, because those may be the same
     hosts.
     """
+    if (
+        len(
+            {
+                frozenset(endpoint.host for endpoint in stated_endpoints(node))
+                for node in deployment.patroni.nodes
+            }
+        )
+        < 2
+    ):
+        return
     clusters = _etcd_clusters(deployment)
     used: dict[PatroniNode, frozenset[str]] = {}
     for node in deployment.patroni.nodes:

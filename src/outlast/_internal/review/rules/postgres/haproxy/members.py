@@ -84,7 +84,7 @@ def _other_cluster_of(
     backend: HaproxyBackend, server: Server, haproxy: HaproxyConfig, deployment: Deployment
 ) -> NeighbourCluster | None:
     """Return the other cluster that a server belongs to, or None if it is not known to belong to another cluster."""
-    if server not in haproxy.cluster.strangers(backend.section):
+    if not haproxy.cluster.is_stranger(backend.section, server):
         return None
     for neighbour in deployment.neighbours:
         if neighbour.shares_proxy and deployment.endpoints_of(neighbour).leads_here(backend.section, server):

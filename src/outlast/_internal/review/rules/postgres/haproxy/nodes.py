@@ -14,11 +14,11 @@ from outlast._internal.deployment.model.nodes import DatabaseNode
 
 def node_of(server: Server, deployment: Deployment) -> DatabaseNode | None:
     """Return the database node that an HAProxy ``server`` line leads to, or None if the user's files do not show it."""
-    machine = deployment.addresses.machine
-    nodes = [node for node in deployment.nodes if node.host and node.host == machine(server.database_host)]
+    host, name = map(deployment.addresses.machine, (server.database_host, server.host))
+    nodes = [node for node in deployment.nodes if node.host == host] if host else []
     if len(nodes) > 1:
         nodes = [node for node in nodes if node.port == server.port]
-    nodes += [node for node in deployment.nodes if node.is_named(machine(server.host))]
+    nodes = nodes or [node for node in deployment.nodes if node.is_named(name)]
     return nodes[0] if nodes else None
 
 
