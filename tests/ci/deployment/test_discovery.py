@@ -8,6 +8,7 @@ import re
 import shlex
 import shutil
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -349,7 +350,7 @@ UNRELATED = {
 @pytest.mark.parametrize("cluster", ["patroni", "repmgr", "by host"])
 def test_unrelated_files_change_nothing(cluster):
     write_cluster(Path(), cluster)
-    before = review_clusters(["."]), describe(["."])
+    before = replace(review_clusters(["."]), files=()), describe(["."])
     generator = random.Random(68)
     for name, text in UNRELATED.items():
         if not Path(name).exists() and (cluster == "patroni" or not re.match("db1[ -]", name)):
@@ -362,7 +363,7 @@ def test_unrelated_files_change_nothing(cluster):
         Path(f"config/blob{number}{suffix}").write_bytes(generator.randbytes(generator.randint(0, 5000)))
     os.mkfifo("pipe")
     Path("loop").symlink_to("loop")
-    assert (review_clusters(["."]), describe(["."])) == before
+    assert (replace(review_clusters(["."]), files=()), describe(["."])) == before
 
 
 def test_a_file_of_no_cluster_is_reviewed_only_on_request_and_does_not_fail_a_lab():

@@ -55,7 +55,7 @@ def test_a_file_that_includes_itself_is_read_to_its_end(tmp_path):
         "port=5432\n%include more.ini",
         "%include more.ini\n" * 2 + "a = port=1 host=localhost",
     )
-    assert found == [("pgbouncer-port", "more.ini", 3)]
+    assert found == [("syntax", "more.ini", 1), ("syntax", "more.ini", 2), ("pgbouncer-port", "more.ini", 3)]
 
 
 def test_a_database_may_lead_to_haproxy(tmp_path):
