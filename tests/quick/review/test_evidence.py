@@ -14,6 +14,7 @@ from outlast._internal.review.files import review_clusters, review_files
 from outlast._internal.review.next_steps import choice_of_cluster, nothing_to_review
 
 NODE = PATRONI.replace("@", "1")
+PROXY = "listen postgres_primary\n  bind :5000\n  server a 10.0.0.1:5441 check\n"
 TWO_CLUSTERS = {
     "a/db1.yml": NODE.replace("shop", "alone").replace("10.0.0.", "10.9.0."),
     **{f"z/db{n}.yml": PATRONI.replace("@", n) for n in "12"},
@@ -141,8 +142,13 @@ def test_a_hint_names_only_the_hosts_of_the_cluster(groups, hosts):
                 "  pool: {image: pgpool/pgpool, volumes: [./pgpool.conf:/etc/pgpool.conf]}\n"
             },
         ),
+        (
+            "haproxy-port",
+            {"db1.yml": NODE, "haproxy.cfg": PROXY},
+            {"haproxy.cfg": PROXY + "  server b 10.0.0.1:5442 check\n"},
+        ),
     ],
-    ids=["a pair", "repmgr 3", "a script", "a manager in an image"],
+    ids=["a pair", "repmgr 3", "a script", "a manager in an image", "other servers on the host"],
 )
 def test_a_warning_gives_way_to_evidence_against_it(rule, files, evidence):
     assert rule in dict(reviewed(files))

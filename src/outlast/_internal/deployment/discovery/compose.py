@@ -170,7 +170,7 @@ def _replaced_by_image(file: FoundFile, member: Classified, managers: Sequence[F
         return {}
     hosts = {name.lower() for name in as_mapping(container.project.model.get("services"))}
     return {
-        manager.listed.absolute_path: f"the service {container.name} is not given it, and its image writes another"
+        manager.listed.absolute_path: "no service is given this file, and the image writes its own"
         for manager in managers
         if manager.kind in (member.system, member.purpose)
         and manager.listed.parts[:-1] == file.listed.parts[:-1]

@@ -9,7 +9,6 @@ from typing import Final
 
 from outlast._internal.base.wording import plural
 from outlast._internal.deployment.formats.settings import FileSetting
-from outlast._internal.deployment.formats.unknown import is_known
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni import PatroniNode
 from outlast._internal.deployment.model.patroni_local import DcsEndpoint
@@ -181,7 +180,8 @@ def check_several_endpoints(deployment: Deployment) -> Iterator[Problem]:
         [len(_remote_hosts(deployment)), *(len(voters.hosts) for voters in _voter_lists(deployment))]
     )
     for node, at in _with_remote_endpoints(deployment):
-        if len(stated_endpoints(node)) == 1 < members and is_known(node.local.settings[at.key]):
+        first, *others = stated_endpoints(node)
+        if not others and members > 1 and deployment.addresses.machine(first.host):
             yield Problem(at)
 
 

@@ -37,9 +37,16 @@ def servers_by_node(
 
     def fit(node: DatabaseNode, server: Server) -> tuple[int, bool]:
         has_port = server.port in (node.port, *haproxy.cluster.pooler_ports) or server.is_pooler
-        return has_port + (backend.section.check_port(server) == node.api_port), server.is_enabled
+        has_api = node.api_port is not None and backend.section.check_port(server) == node.api_port
+        return has_port + has_api, server.is_enabled
 
-    return {node: best_of(servers, partial(fit, node)) for node, servers in on_host.items()}
+    best = {node: best_of(servers, partial(fit, node)) for node, servers in on_host.items()}
+    # Several foreign ports on one host are other servers, such as containers, and not one mistyped port.
+    return {
+        node: servers
+        for node, servers in best.items()
+        if fit(node, servers[0])[0] or len({server.port for server in servers}) == 1
+    }
 
 
 def candidates(
