@@ -190,6 +190,6 @@ def test_a_file_with_a_placeholder_for_its_address_is_not_another_node(tmp_path:
 
 
 def test_notes_that_quote_a_setting_are_not_imported(tmp_path: Path) -> None:
-    (tmp_path / "settings.txt").write_text("wal_level = replica\n")
+    (tmp_path / "server.conf_db1").write_text("wal_level = replica\n")
     (tmp_path / "steps.txt").write_text("1) Set this:\nwal_level = replica\n")
-    assert find_files([str(tmp_path)]).read == [str(tmp_path / "settings.txt")]
+    assert find_files([str(tmp_path)]).read == [str(tmp_path / "server.conf_db1")]

@@ -130,9 +130,11 @@ def _sort_directory(root: Path, unread: dict[str, str]) -> list[Path]:
                 f"the link was not followed; {_NAME_IT}" if path.is_symlink() else "it cannot be listed"
             )
             continue
-        if path.suffix.lower() in _READABLE and _is_outlasts(file):
+        # A node's number may follow the suffix, as in repmgr.conf_node1.
+        is_readable = re.sub(r"[_-](node|db|pg)?\d{1,2}$", "", path.suffix.lower()) in _READABLE
+        if is_readable and _is_outlasts(file):
             continue
-        kind = format_of(file) if path.suffix.lower() in _READABLE else None
+        kind = format_of(file) if is_readable else None
         # Inside a Compose project, import only the Compose file, whose importer reads the files that it refers to.
         if any(map(path.is_relative_to, projects)):
             if kind not in (None, "compose") or "keepalived" in path.name:
