@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from difflib import SequenceMatcher
 from itertools import combinations, product
 from typing import Final
@@ -67,8 +67,11 @@ def _join_same_key(members: Group, backends: Collection[frozenset[str]]) -> list
     ):
         return [members]
     group_of = {member: [member] for member in members}
+    subnets = {member: _subnets([member]) for member in members}
     refused: set[tuple[object, ...]] = set()
-    for left, right in sorted(combinations(members, 2), key=lambda pair: _affinity(*pair), reverse=True):
+    for left, right in sorted(
+        combinations(members, 2), key=lambda pair: _affinity(*pair, subnets), reverse=True
+    ):
         first, second = sorted((group_of[left], group_of[right]), key=len, reverse=True)
         state = (first[0], len(first), second[0], len(second))
         if first is second or state in refused:
@@ -81,13 +84,15 @@ def _join_same_key(members: Group, backends: Collection[frozenset[str]]) -> list
     return list({id(group): group for group in group_of.values()}.values())
 
 
-def _affinity(left: ClusterMember, right: ClusterMember) -> tuple[int, ...]:
+def _affinity(
+    left: ClusterMember, right: ClusterMember, subnets: Mapping[ClusterMember, set[str]]
+) -> tuple[int, ...]:
     return (
         left.project == right.project,
         shared_depth(left.directory, right.directory),
         left.series == right.series,
         bool(left.stores & right.stores),
-        bool(_subnets([left]) & _subnets([right])),
+        bool(subnets[left] & subnets[right]),
         not _clash(left, right),
     )
 

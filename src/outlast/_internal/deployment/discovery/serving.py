@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
-from functools import lru_cache
 from typing import Final, TypeVar
 
 from outlast._internal.base.config.importers.base import Source
@@ -28,7 +27,6 @@ def best_of(items: Iterable[_Item], score: Callable[[_Item], tuple[int, ...]]) -
     return [item for value, item in scored if value == highest]
 
 
-@lru_cache(maxsize=256)
 def _backends(source: Source) -> list[Section]:
     return [section for section in parse([source]).sections if section.servers]
 

@@ -123,13 +123,6 @@ class ResourceValues:
             except UnknownValueError as unknown:
                 yield unknown
 
-    def may_be(self, text: str, *path: str | int) -> bool:
-        """Return whether the setting at ``path`` equals ``text``, or may do so because its value is not known."""
-        try:
-            return self.at(*path).text == text
-        except UnknownValueError:
-            return True
-
     def integer(self, *path: str | int, default: int) -> int:
         """Return a number. Raises WrongTypeError."""
         setting = self.at(*path)
