@@ -115,7 +115,7 @@ def version_of(stack: Stack) -> int | None:
             return version
     if servers := running(stack, "patroni", "postgres"):
         host = servers[0].host
-        text = _named_paths(Deployment.of(stack), host)
+        text = _named_paths(host)
         if found := re.search(rf"{_VERSION.pattern}/bin", text) or _VERSION.search(text):
             return int(found[1])
         if stated := host.versions.get("postgres"):
@@ -123,14 +123,18 @@ def version_of(stack: Stack) -> int | None:
     return None
 
 
-def _named_paths(deployment: Deployment, host: StackHost) -> str:
+def _named_paths(host: StackHost) -> str:
     """Return the values of a host's PostgreSQL and manager settings, and the code of its units and scripts."""
     texts: list[str] = []
     for service in services_of(host):
         if service.program in ("postgres", "repmgrd", "pgpool"):
             texts += service.settings().values()
         elif service.program == "patroni":
-            texts += (setting.text for setting in deployment.patroni.parameters_on(service).entries.values())
+            texts += (
+                at.value
+                for at in local_config(service).settings.entries.values()
+                if isinstance(at.value, str)
+            )
         texts += service.unit.environment(host.text).values()
         texts += (code_of(host.text(path)) for path in service.unit.paths)
     texts += (
@@ -212,7 +216,7 @@ def failback_s(stack: Stack) -> float:
 
 def postgres_home(host: StackHost) -> str:
     """Return the home of the user postgres: Red Hat's if the files name it, or else Debian's."""
-    is_red_hat = "/var/lib/pgsql" in statements(host) + " ".join(host.files)
+    is_red_hat = "/var/lib/pgsql" in _named_paths(host) + " ".join(host.files)
     return "/var/lib/pgsql" if is_red_hat else "/var/lib/postgresql"
 
 
