@@ -70,7 +70,7 @@ def _join_same_key(members: Group, backends: Collection[frozenset[str]]) -> list
     subnets = {member: _subnets([member]) for member in members}
     refused: set[tuple[object, ...]] = set()
     for left, right in sorted(
-        combinations(members, 2), key=lambda pair: _affinity(*pair, subnets), reverse=True
+        combinations(members, 2), key=lambda pair: _affinity(pair[0], pair[1], subnets), reverse=True
     ):
         first, second = sorted((group_of[left], group_of[right]), key=len, reverse=True)
         state = (first[0], len(first), second[0], len(second))

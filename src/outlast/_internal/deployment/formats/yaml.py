@@ -42,7 +42,7 @@ class _EventLoader(yaml.composer.Composer, yaml.constructor.SafeConstructor, yam
 
     def __init__(self, events: Iterable[Any]) -> None:
         for base in _EventLoader.__bases__:
-            base.__init__(self)  # type: ignore[misc]
+            base.__init__(self)
         self._events = deque(events)
 
     def check_event(self, *kinds: type) -> bool:

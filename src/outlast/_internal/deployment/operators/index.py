@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from functools import cached_property
 from typing import Final
 
-from outlast._internal.deployment.operators.resource import ResourceValues, UnknownValueError
+from outlast._internal.deployment.formats.unknown import UnknownValueError
+from outlast._internal.deployment.operators.resource import ResourceValues
 
 CLUSTER_NAME: Final = ("spec", "cluster", "name")
 """Where a Pooler or a ScheduledBackup of CloudNativePG names its cluster."""

@@ -32,8 +32,9 @@ def syntax_error(error: ReadError, text: str, file: str) -> ConfigError:
     lines = text.split("\n")
     for line in (error.line - 1, error.line) if error.line else ():
         if 0 < line <= len(lines) and "\u00a0" in QUOTED.sub("", without_comment(lines[line - 1])):
-            hint = "replace the no-break space with a plain space"
-            return ConfigError(NO_BREAK_SPACE, file=file, line=line, hint=hint)
+            return ConfigError(
+                NO_BREAK_SPACE, file=file, line=line, hint="replace the no-break space with a plain one"
+            )
     before = "\n".join(lines[max(error.line - 2, 0) : error.line]) if error.line else ""
     hint = next((fix for slip, fix in _SLIPS if re.search(slip, before, re.MULTILINE)), None)
     return ConfigError(error.message, file=file, line=error.line, hint=error.hint or hint)
