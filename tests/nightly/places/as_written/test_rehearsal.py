@@ -50,7 +50,7 @@ def rehearse(tmp_path, monkeypatch):
             STACKS / "pgpool-ssh",
             "db2/**/pgpool.conf",
             "use_watchdog = on",
-            "use_watchdog = maybe",
+            "max_pool = many",
             "pgpool on db2 rejects",
         ),
         (STACKS / "repmgr-ssh", "db3/**/repmgr.conf", "automatic", "always", "repmgrd on db3 rejects"),
