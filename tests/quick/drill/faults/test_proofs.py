@@ -5,6 +5,7 @@ import pytest
 from outlast._internal.base.errors import HostError
 from outlast._internal.drill.faults.network.net_partition import Hosts
 from outlast._internal.drill.faults.proofs import SignalledProcesses, require_links, require_one_instance
+from outlast._internal.places.as_written.running.faults import with_whole_dcs
 from outlast._internal.results.history.history import Ending
 
 
@@ -45,5 +46,5 @@ def test_a_partition_needs_a_working_link_to_a_peer_and_to_the_dcs():
 
 def test_only_patroni_is_its_own_dcs_and_that_includes_hosts_without_a_database():
     hosts = Hosts(("db1", "db2"), (), ("arbiter",), ("client-1",))
-    assert hosts.with_whole_dcs({"db1": ["patroni"]}).peers("dcs-only") == ("db1", "db2", "arbiter")
-    assert hosts.with_whole_dcs({"db1": ["repmgrd"]}).peers("dcs-only") == ()
+    assert with_whole_dcs(hosts, {"db1": ["patroni"]}).peers("dcs-only") == ("db1", "db2", "arbiter")
+    assert with_whole_dcs(hosts, {"db1": ["repmgrd"]}).peers("dcs-only") == ()

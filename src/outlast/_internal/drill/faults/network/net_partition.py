@@ -7,8 +7,8 @@ Outlast sends from the lab's bridge, rather than from a client host, is not drop
 from __future__ import annotations
 
 import random
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from outlast._internal.base.documents import JSON
@@ -85,17 +85,6 @@ class Hosts:
         clients = tuple(name for name in cluster.lab.hosts if name.startswith(CLIENT_PREFIX))
         known = {*nodes, *dcs, *clients}
         return cls(nodes, dcs, tuple(name for name in cluster.lab.hosts if name not in known), clients)
-
-    def with_whole_dcs(self, programs: Mapping[str, Collection[str]]) -> Hosts:
-        """Add the hosts that serve the DCS although they are not listed as members, given each host's programs.
-
-        ZooKeeper's observers do not vote, but they forward a node's requests to the leader. Patroni without a DCS
-        uses its built-in Raft, in which any host can take part.
-        """
-        if not self.dcs and any("patroni" in running for running in programs.values()):
-            return replace(self, dcs=self.members)
-        ensemble = (host for host, running in programs.items() if "zookeeper" in running)
-        return replace(self, dcs=tuple(dict.fromkeys((*self.dcs, *ensemble))))
 
     def peers(self, kind: str) -> tuple[str, ...]:
         """Return the hosts from which a kind of partition can cut a target off."""

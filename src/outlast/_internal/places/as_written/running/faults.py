@@ -9,7 +9,7 @@ import asyncio
 import copy
 import random
 import signal
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
@@ -190,7 +190,7 @@ class OwnPortsPartition(NetPartition):
         facts = facts_of(cluster.spec)
         programs = {name: host["units"] for name, host in facts["hosts"].items()}
         return replace(
-            Hosts.of(cluster).with_whole_dcs(programs),
+            with_whole_dcs(Hosts.of(cluster), programs),
             dcs_ports=tuple(dict.fromkeys((*self._listening, *facts["dcs_ports"]))),
             postgres_ports=tuple(sorted({host["port"] for host in facts["hosts"].values()} - {0})),
         )
@@ -206,6 +206,18 @@ class OwnPortsPartition(NetPartition):
         await super().heal(cluster, injection)
         for host in _cut_off(cluster, injection):
             _control(cluster).shares_of(host).restore(_partition_id(injection))
+
+
+def with_whole_dcs(hosts: Hosts, programs: Mapping[str, Collection[str]]) -> Hosts:
+    """Add the hosts that serve the DCS although they are not listed as members, given each host's programs.
+
+    ZooKeeper's observers do not vote, but they forward a node's requests to the leader. Patroni without a DCS
+    uses its built-in Raft, in which any host can take part.
+    """
+    if not hosts.dcs and any("patroni" in running for running in programs.values()):
+        return replace(hosts, dcs=hosts.members)
+    ensemble = (host for host, running in programs.items() if "zookeeper" in running)
+    return replace(hosts, dcs=tuple(dict.fromkeys((*hosts.dcs, *ensemble))))
 
 
 def _cut_off(cluster: Cluster, partition: Injection) -> list[str]:

@@ -28,6 +28,7 @@ from outlast._internal.lab.net import nft
 from outlast._internal.lab.net.base import Rule
 from outlast._internal.lab.net.netlink import NetlinkMessage, encode_batch
 from outlast._internal.lab.net.ruleset import cable_table, cut_table, remove_table
+from outlast._internal.places.as_written.running.faults import with_whole_dcs
 from outlast._internal.places.attached.containers.machines import ContainerMachines
 from outlast._internal.results.history.history import Ending
 
@@ -224,7 +225,8 @@ class _CutContainer(_ContainerFault):
             clients=(),
             dcs_ports=tuple(facts["dcs_ports"]),
             postgres_ports=tuple(sorted(set(servers.values()))),
-        ).with_whole_dcs({name: container.programs for name, container in containers.items()})
+        )
+        hosts = with_whole_dcs(hosts, {name: container.programs for name, container in containers.items()})
         named = hosts.peers(kind) if params["peers"] == "all" else str(params["peers"]).split(",")
         return [name for name in named if name != host], hosts.ports(kind)
 
