@@ -110,7 +110,12 @@ def _service(file: FoundFile, member: Classified, managers: Sequence[FoundFile])
         mount["path"] for mount in as_mapping(container.service.get("volumes")).values() if "path" in mount
     ]
     copies = [source for source, _ in container.stage.copies] if container.stage else []
-    configs = [given.origin for given in container.files if given.origin and not given.is_inline]
+    targets = {*as_mapping(container.service.get("configs")), *as_mapping(container.service.get("secrets"))}
+    configs = [
+        given.origin
+        for given in container.files
+        if given.target in targets and given.origin and not given.is_inline
+    ]
     sources = [os.path.abspath(path) for path in (*mounts, *copies, *configs)]
     unread = _hidden_copies(container)
     runs = [
