@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
+from outlast._internal.deployment.formats.unknown import is_known
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.parameters import ServerParameters
@@ -29,8 +30,10 @@ _RESTORING: Final = (
 
 
 def _candidates(deployment: Deployment) -> list[DatabaseNode]:
-    """Return all nodes, except the Patroni nodes that cannot become the primary."""
-    return [node for node in deployment.nodes if node.may_lead or node.manager != "patroni"]
+    """Return the nodes whose archiving is known, except the Patroni nodes that cannot become the primary."""
+    keys = ("archive_mode", "archive_command", "archive_library")
+    known = [node for node in deployment.nodes if all(is_known(node.parameters[key]) for key in keys)]
+    return [node for node in known if node.may_lead or node.manager != "patroni"]
 
 
 def _places(command: str) -> set[str]:
