@@ -12,6 +12,7 @@ from outlast._internal.results.checkers.availability.outage import Outage
 from outlast._internal.results.checkers.availability.rejoin import Rejoin
 from outlast._internal.results.checkers.availability.unexpected_errors import ErrorsOutside
 from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.distorted_faults import invalidate_if_distorted
 from outlast._internal.results.checkers.durability.lost_writes import LostWrites
 from outlast._internal.results.checkers.durability.replicas_equal import ReplicasEqual
 from outlast._internal.results.checkers.durability.split_brain import SplitBrain
@@ -19,7 +20,6 @@ from outlast._internal.results.checkers.overload import (
     AsPlanned,
     figures,
     invalidate_if_overloaded,
-    invalidate_if_prolonged,
     invalidate_if_unobserved,
     too_busy,
 )
@@ -113,7 +113,16 @@ def test_a_loss_is_excused_only_if_outlast_made_the_fault_much_longer(
     lags = ((s(ended_s), stalled_s),)
     lateness = replace(QUIET, lags=lags, stalls=lags if is_workers else ())
     history = replace(OUT, faults=(replace(fault(3), healing_ns=s(18)),), lateness=lateness)
-    assert invalidate_if_prolonged(Finding("lost_writes", Verdict.FAIL, "lost"), history).verdict == verdict
+    assert invalidate_if_distorted(Finding("lost_writes", Verdict.FAIL, "lost"), history).verdict == verdict
+
+
+@pytest.mark.parametrize(("next_s", "verdicts"), [(4, "invalid invalid fail"), (15, "pass fail fail")])
+def test_a_stall_that_moves_a_fault_close_to_another_changes_the_size_of_a_loss(next_s, verdicts):
+    faults = (replace(fault(3.6), planned_ns=s(2)), fault(next_s))
+    history = replace(OUT, faults=faults, lateness=replace(QUIET, lags=((s(3.5), 1.7),)))
+    losses = [Finding("lost_writes", Verdict.FAIL, "lost", limit=limit) for limit in (60, 0)]
+    found = [AsPlanned().check(history, 0), *(invalidate_if_distorted(loss, history) for loss in losses)]
+    assert [finding.verdict for finding in found] == verdicts.split()
 
 
 def test_a_machine_that_was_busy_at_another_time_excuses_no_outage() -> None:

@@ -47,6 +47,7 @@ from outlast._internal.results.checkers.availability.rejoin import healthy_again
 from outlast._internal.results.checkers.base import Checker, Finding, Verdict, run_checker, worst
 from outlast._internal.results.checkers.causes.consistency import explained_consistently
 from outlast._internal.results.checkers.definition import LIMITS, definition_of
+from outlast._internal.results.checkers.distorted_faults import invalidate_if_distorted
 from outlast._internal.results.checkers.fast_forward import with_fast_forward
 from outlast._internal.results.checkers.fault_effects import unless_unhealed
 from outlast._internal.results.checkers.lab_differences import (
@@ -57,7 +58,6 @@ from outlast._internal.results.checkers.lab_differences import (
 from outlast._internal.results.checkers.overload import (
     AsPlanned,
     invalidate_if_overloaded,
-    invalidate_if_prolonged,
     invalidate_if_unobserved,
 )
 from outlast._internal.results.checkers.own_failure import SUPERVISION, after_own_failure, noting_own_failure
@@ -339,7 +339,7 @@ def _in_context(findings: Sequence[Finding], history: History, document: RunDocu
         for each in explained_consistently(diagnostician, findings, history)
     ]
     judged = [invalidate_if_unobserved(each, history.lateness) for each in judged]
-    judged = [invalidate_if_prolonged(each, history) for each in judged]
+    judged = [invalidate_if_distorted(each, history) for each in judged]
     judged = [unless_lacking(each, document.cluster, document.notes.get(LAB_GAP)) for each in judged]
     judged = [unless_replaced(each, document.cluster) for each in judged]
     if own_failure := document.notes.get(SUPERVISION):

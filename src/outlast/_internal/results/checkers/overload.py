@@ -5,7 +5,7 @@ check also stays failed if it missed its limit by more than the measured delays 
 compared with those delays. The module ``overload_delay`` makes that comparison. Finally, the server may have explicitly
 refused clients. A check stays failed if those refusals are enough to exceed the check's limit.
 
-The one exception is a stall that made a fault much longer, because the run is then another experiment.
+The one exception is a stall that changed the faults themselves; see ``distorted_faults``.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from outlast._internal.results.checkers.availability.rejoin import HELD_S
 from outlast._internal.results.checkers.availability.windows import fault_windows, outside
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.definition import Slowed, definition_of
+from outlast._internal.results.checkers.distorted_faults import distortions
 from outlast._internal.results.checkers.overload_delay import (
     OUTAGE_DELAY_S_MAX,
     Overload,
@@ -283,29 +284,6 @@ def _stalls_under_faults(history: History, lateness: Lateness) -> Iterator[str]:
             yield f"the load stalled for {stalled_s:.1f} s during {fault.fault}, so it may have missed the effects"
 
 
-def _prolonged_faults(history: History) -> Iterator[str]:
-    """Describe each fault that spent most of its time in a stall of Outlast, and was healed right after it."""
-    if history.lateness is None:
-        return
-    own = Lateness(lags=tuple(set(history.lateness.lags) - set(history.lateness.stalls)))
-    for fault in history.faults:
-        if fault.healing_ns is None:
-            continue
-        stalled_s = own.lag_s(fault.healing_ns - PAD_NS, fault.healing_ns)
-        lasted_s = (fault.healing_ns - fault.started_ns) / NS_PER_S
-        if stalled_s > max(LAG_S_MAX, lasted_s / 2):
-            yield f"{fault.fault} lasted {lasted_s:.1f} s, because Outlast stalled before it could heal it"
-
-
-def invalidate_if_prolonged(finding: Finding, history: History) -> Finding:
-    """Turn any failed finding into ``invalid`` if the cluster got a much longer fault than the drill asked for."""
-    if finding.verdict is not Verdict.FAIL or not (reason := next(_prolonged_faults(history), "")):
-        return finding
-    return replace(
-        finding, verdict=Verdict.INVALID, summary=f"{reason}: {finding.summary}", obstacle="overload"
-    )
-
-
 @dataclass(frozen=True, slots=True)
 class AsPlanned:
     """Checks that the machine kept up with the plan.
@@ -328,7 +306,7 @@ class AsPlanned:
             wrong.append(
                 f"a fault was injected {lateness.fault_late_s:.1f} s late (limit {FAULT_LATE_S_MAX:g} s)"
             )
-        wrong += [*_stalls_under_faults(history, lateness), *_prolonged_faults(history)]
+        wrong += [*_stalls_under_faults(history, lateness), *distortions(history)]
         if unsent > UNSENT_SHARE_MAX and reason:
             wrong.append(
                 f"{unsent:.0%} of the operations were not sent because every client was busy (limit "
