@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import sys
 from collections.abc import Mapping
 from functools import cache
 from typing import Final
@@ -111,7 +112,9 @@ def _preset_document(name: str) -> Mapping[str, JsonValue]:
 def yaml_text(document: Mapping[str, JsonValue]) -> str:
     """Format a document as readable YAML, preserving the order of its keys."""
     yaml, out = YAML(), io.StringIO()
-    yaml.width = 2 * LINE_CHARS  # _laid_out decides what fits on a line, so the emitter must not wrap
+    yaml.width = (
+        sys.maxsize
+    )  # _laid_out decides what fits on a line; the emitter corrupts strings that it wraps
     entries = {key: _laid_out(value, len(key)) for key, value in document.items()}
     yaml.dump(CommentedMap(entries), out)
     return out.getvalue()
