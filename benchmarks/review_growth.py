@@ -79,9 +79,9 @@ def _hosts(count: int) -> _Files:
 
 
 LAYOUTS: Final[Mapping[str, tuple[Callable[[int], _Files], int]]] = {
-    "clusters in manifests": (_manifests, 100),
-    "clusters in loose files": (_loose_files, 10),
-    "Compose projects": (_compose_projects, 10),
+    "clusters in manifests": (_manifests, 30),
+    "clusters in loose files": (_loose_files, 6),
+    "Compose projects": (_compose_projects, 6),
     "hosts of one cluster": (_hosts, 10),
 }
 """What grows, with the function that writes its files, and the smaller number."""

@@ -7,9 +7,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from outlast._internal.base.config.cluster import ClusterSpec
-from outlast._internal.base.config.document import Document, read_document
+from outlast._internal.base.config.document import Document, read_document, read_text
 from outlast._internal.base.config.loader import FORMATS, PRESETS, clusters_in
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.kinds import top_keys
 from outlast._internal.translate.other_files import format_of
 
 if TYPE_CHECKING:
@@ -20,8 +21,17 @@ if TYPE_CHECKING:
 
 
 def document_at(argument: str) -> Document | None:
-    """Return the parsed file that an argument names, or None if it cannot be read."""
+    """Return the parsed file that an argument names, or None if it is unreadable or clearly another program's."""
     try:
+        keys = top_keys(read_text(Path(argument)))
+        if keys & {"apiVersion", "restapi"} and not keys & {
+            "system",
+            "nodes",
+            "files",
+            "timeline",
+            "workload",
+        }:
+            return None
         return read_document(Path(argument))
     except ConfigError:
         return None

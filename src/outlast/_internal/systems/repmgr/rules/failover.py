@@ -149,7 +149,7 @@ def check_barred_nodes(deployment: Deployment) -> Iterator[Problem]:
 def check_failover_value(node: RepmgrNode) -> Iterator[Problem]:
     """Report a ``failover`` value other than ``automatic`` or ``manual``. repmgr compares it case-sensitively."""
     mode = node["failover"]
-    is_literal = re.fullmatch(r"[A-Za-z0-9]*|[a-z][-a-z_ ]+", mode.text)
+    is_literal = re.fullmatch(r"[^\W_]*\.?|[a-z][-a-z_ ]+", mode.text)
     if mode and is_literal and mode.text not in _MODES:
         yield Problem(mode, fix=mode.set_to(mode.word) if mode.word in _MODES else None)
 
