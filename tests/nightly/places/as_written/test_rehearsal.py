@@ -72,3 +72,8 @@ def test_what_a_program_only_complains_about_is_accepted(rehearse):
     before = set(labs_folder().glob("check-*"))
     rehearse(PATRONI, "db2/**/keepalived.conf", "vrrp_instance", "no_such_keyword\nvrrp_instance")
     assert set(labs_folder().glob("check-*")) <= before
+
+
+def test_a_pg_hba_that_admits_no_client_is_refused(rehearse):
+    with pytest.raises(ConfigError, match="the clients cannot log in"):
+        rehearse(CHECKOUT / "examples/patroni", "patroni.yml", "host all all 10.", "host all postgres 10.")

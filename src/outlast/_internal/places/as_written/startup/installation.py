@@ -66,6 +66,10 @@ _NO_SYNC: Final = "no standby is synchronous"
 REFUSED: Final = re.compile(
     r"FATAL: +(no pg_hba.conf entry|pg_hba.conf rejects|password authentication failed)"
 )
+OTHER_LOGIN: Final = (
+    "check pg_hba and any pooler's users and databases, or choose a login that they admit "
+    "with --set user=NAME and --set database=NAME"
+)
 _LOGIN_REFUSED: Final = re.compile(
     r"pg_hba\.conf|authentication failed|wrong password type|no such (user|database)|bouncer config error"
 )
@@ -475,8 +479,7 @@ class Installation:
             if time.monotonic() - refused_since_s > _LOGIN_REFUSED_S:
                 raise RejectedFilesError(
                     f"{user} cannot log in through {entry}: {error}",
-                    hint="check pg_hba and any pooler's users and databases, or choose a login that they admit "
-                    "with --set user=NAME and --set database=NAME",
+                    hint=OTHER_LOGIN,
                 )
             return error
 

@@ -9,11 +9,12 @@ from typing import Final
 from psycopg.conninfo import make_conninfo
 
 from outlast._internal.base.errors import ClusterError, ConfigError, RejectedFilesError
-from outlast._internal.deployment.hosts import StackHost
 from outlast._internal.deployment.stack.facts import logins
-from outlast._internal.places.as_written.production.entry import uses_tls
+from outlast._internal.drill.workloads.config import CLIENT_HOST
+from outlast._internal.lab.hosts.base import Program
+from outlast._internal.places.as_written.production.entry import listeners_of, uses_tls
 from outlast._internal.places.as_written.sandbox import hosts
-from outlast._internal.places.as_written.startup.installation import REFUSED, Installation
+from outlast._internal.places.as_written.startup.installation import OTHER_LOGIN, STEP_S, Installation
 
 _SERVICES_MIN_S: Final = 3.0
 """How long the services get, even if the hosts were slow to boot."""
@@ -40,20 +41,45 @@ class Rehearsal(Installation):
 
     async def _first_steps(self) -> None:
         await self._create_primary()
-        await self._require_replication(self._nodes[0])
+        first = self._nodes[0]
+        has_final_rules = not self._stack.live_settings and not first.matching("/etc/outlast/*-files/*")
+        if has_final_rules and not first.addresses[1:] and not uses_tls(self._stack):
+            await self._require_replication()
+            await self._require_clients()
 
-    async def _require_replication(self, first: StackHost) -> None:
+    async def _require_replication(self) -> None:
         """Raise RejectedFilesError if pg_hba on Patroni's new primary keeps a standby from cloning it."""
-        login = logins(self._stack).get("replication")
-        is_final = not self._stack.live_settings and not first.matching("/etc/outlast/*-files/*")
-        if not login or not is_final or first.addresses[1:] or uses_tls(self._stack):
+        if not (login := logins(self._stack).get("replication")):
             return
-        port = self._cluster.facts["hosts"][first.name]["port"]
-        dsn = make_conninfo(host=first.address, port=port, user=login[0], replication="true")
         for host in self._nodes[1:]:
-            done = await hosts.run_on(self._lab.hosts[host.name], "psql", "-Xwc", "IDENTIFY_SYSTEM", dsn)
-            if REFUSED.search(done.stderr):
+            if refusal := await self._refusal(host.name, user=login[0], replication="true"):
                 raise RejectedFilesError(
-                    f"{host.name} cannot log in to the primary:{self._logs.quoted(done.stderr)}",
+                    f"{host.name} cannot log in to the primary:{refusal}",
                     hint=f"add a pg_hba rule for replication from {host.name}",
                 )
+
+    async def _require_clients(self) -> None:
+        """Raise RejectedFilesError if pg_hba admits the clients neither directly nor through any proxy's host."""
+        spec, proxies = self._cluster.spec, [listener.service for listener in listeners_of(self._stack)]
+        # A pooler may log in as another role, and a local proxy may use the loopback address.
+        is_indirect = any(proxy.program == "pgbouncer" or proxy.host is self._nodes[0] for proxy in proxies)
+        if is_indirect or self._stack.observed:  # the observed roles and their groups do not exist yet
+            return
+        for origin in (CLIENT_HOST, *(proxy.host.name for proxy in proxies)):
+            if not (refusal := await self._refusal(origin, user=spec.user, dbname=spec.database)):
+                return
+        raise RejectedFilesError(f"the clients cannot log in to the primary:{refusal}", hint=OTHER_LOGIN)
+
+    async def _refusal(self, origin: str, **login: str) -> str:
+        """Return the primary's error if its pg_hba refuses a login from a host, or else ""."""
+        first, host = self._nodes[0], self._lab.hosts[origin]
+        dsn = make_conninfo(
+            host=first.address, port=self._cluster.facts["hosts"][first.name]["port"], **login
+        )
+        arguments = ("-Xwc", "SHOW port", dsn)
+        if origin == CLIENT_HOST:
+            psql = Program("psql", [self._postgres.program("psql"), *arguments], "log/entry.log")
+            done = await host.run(psql, timeout_s=STEP_S)
+        else:
+            done = await hosts.run_on(host, "psql", *arguments)
+        return self._logs.quoted(done.stderr) if "pg_hba.conf" in done.stderr else ""
