@@ -10,7 +10,10 @@ from checkout import CHECKOUT
 from program import outlast_in_process
 
 import outlast
+from outlast._internal.assess.planning.arguments import AssessArguments
+from outlast._internal.assess.planning.files import read_cluster
 from outlast._internal.assess.planning.hints import is_workable
+from outlast._internal.assess.planning.listener import AssessmentListener
 from outlast._internal.assess.sources.assessed import assessed_files
 from outlast._internal.assess.sources.own_files import own_files
 from outlast._internal.base.errors import ConfigError, UnavailableError
@@ -38,6 +41,18 @@ def test_a_translation_is_of_the_reviewed_cluster_and_not_of_a_file_beside_it():
     Path("compose.yml").write_text("services:\n  dev: {image: 'postgres:16'}\n")
     subject = assessed_files(["."], own_files(["."]), ImportOptions(), translate=True)
     assert (subject.spec.system, subject.sources) == ("patroni", ("db/patroni.yml",))
+
+
+async def test_a_translation_keeps_the_errors_that_the_review_finds_in_its_files():
+    node = "{image: patroni, environment: {PATRONI_SCOPE: shop, PATRONI_NAME: %s}}"
+    proxy = "{image: haproxy, volumes: ['./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg']}"
+    Path("compose.yml").write_text(f"services:\n  a: {node % 'a'}\n  b: {node % 'b'}\n  proxy: {proxy}\n")
+    servers = "  server a a:5432 check port 8008\n  server b b:5432 check port 8008"
+    Path("haproxy.cfg").write_text(
+        f"listen db\n  mode tcp\n  bind :5000\n  option httpchk /primary\n{servers}"
+    )
+    _, review = await read_cluster(AssessArguments(sources=(".",), seed=1), AssessmentListener())
+    assert [item.rule for item in review] == ["haproxy-last-line"]
 
 
 def test_a_dry_run_says_what_prevents_a_pass():

@@ -35,12 +35,14 @@ class AssessedCluster:
         sources: The command-line arguments that describe the cluster.
         changes: A function that takes settings, as ``--set`` does, and returns the diffs and steps that apply them to
             the user's cluster. It writes no files.
+        translated: The files from which a translation took settings.
     """
 
     spec: ClusterSpec
     warnings: tuple[str, ...]
     sources: tuple[str, ...]
     changes: Callable[[Mapping[str, object]], tuple[ConfigChange, ...]]
+    translated: frozenset[str] = frozenset()
 
 
 def translated_cluster(
@@ -73,7 +75,8 @@ def translated_cluster(
         editors=editors,
         origins=_origins(imported),
     )
-    return AssessedCluster(imported.spec, warnings, tuple(files), user_files.changes)
+    translated = frozenset(note.at.file for note in imported.notes)
+    return AssessedCluster(imported.spec, warnings, tuple(files), user_files.changes, translated)
 
 
 def _require_replication(imported: Imported) -> None:

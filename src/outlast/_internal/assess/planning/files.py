@@ -8,7 +8,12 @@ from outlast._internal.assess.planning.arguments import AssessArguments
 from outlast._internal.assess.planning.hints import is_workable
 from outlast._internal.assess.planning.listener import AssessmentListener
 from outlast._internal.assess.sources.assessed import read_assessed
-from outlast._internal.assess.sources.own_files import own_files, require_lab_for, review_for_lab
+from outlast._internal.assess.sources.own_files import (
+    own_files,
+    require_lab_for,
+    review_for_lab,
+    review_of_translated,
+)
 from outlast._internal.base.interrupts import interruptible
 from outlast._internal.places.as_written.section import SYSTEM, facts_of
 from outlast._internal.results.history.review import ReviewItem
@@ -46,6 +51,12 @@ async def read_cluster(
             ignore=arguments.ignore,
             found=found,
         )
+    if (
+        found
+        and review is None
+        and (review := review_of_translated(found, subject.translated, arguments.ignore))
+    ):
+        listener.show_review(review)
     ignored: Sequence[str] = ()
     if subject.spec.system == SYSTEM:
         ignored = facts_of(subject.spec).get("ignore", ())

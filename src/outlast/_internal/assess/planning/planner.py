@@ -112,8 +112,8 @@ class Planner:
             # If only the files can be at fault, another kind of lab would hide their mistake.
             may_be_the_lab = isinstance(error, UnavailableError) or bool(decisive_summary(spec.differences))
             if spec.traits.runs_user_files and may_be_the_lab:
-                steps = [f"or, {step}" for step in other_ways(arguments.sources, arguments.cluster)]
-                error.hint = "\n".join(filter(None, [error.hint, *steps])) or None
+                steps = map(str, other_ways(arguments.sources, arguments.cluster))
+                error.hint = "\nor, ".join(filter(None, [error.hint, *steps])) or None
             raise
 
     def _check_names(self, failures: Sequence[FailureMode]) -> None:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -99,6 +100,23 @@ def review_for_lab(
     if len(operated) == 1:
         return review_found(found, ignore, operated[0].name, rto_s)
     return review_found(found, ignore, cluster, rto_s) if _are_cloudnative(operated) else None
+
+
+def review_of_translated(
+    found: UserClusters, files: Collection[str], ignore: Sequence[str]
+) -> FileReviews | None:
+    """Return the errors in those translated `files` that belong to no cluster, or None if there are none.
+
+    An example is the haproxy.cfg of a Compose project whose images configure the nodes.
+    """
+    paths = set(map(os.path.realpath, files)) & {stray.real_path for stray in found.strays.files}
+    if not paths:
+        return None
+    review = review_found(found, ignore)
+    items = (
+        item for item in review.items if os.path.realpath(item.file) in paths and item.severity == "error"
+    )
+    return replace(review, items=tuple(items))
 
 
 def require_lab_for(found: UserClusters, cluster: str | None) -> None:

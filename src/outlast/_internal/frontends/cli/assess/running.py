@@ -102,6 +102,7 @@ def _introduce(plan: RunnablePlan, progress: AssessProgress) -> None:
 class _TerminalListener(AssessmentListener):
     def __init__(self, sources: Sequence[str], options: AssessOptions, progress: AssessProgress) -> None:
         self._sources, self._options, self._progress = sources, options, progress
+        self._has_sarif = False
 
     def progress(self, message: str) -> None:
         self._progress(message)
@@ -112,7 +113,8 @@ class _TerminalListener(AssessmentListener):
     def show_review(self, review: FileReviews | None) -> None:
         """Write the SARIF log, and print the findings. A dry run prints only the errors."""
         options = self._options
-        if options.sarif_file:
+        if options.sarif_file and not self._has_sarif:
+            self._has_sarif = True
             whole = review or required_review(self._sources, options.ignore, options.cluster, options.rto)
             write_sarif(whole, options.sarif_file)
         if review and options.dry_run:
