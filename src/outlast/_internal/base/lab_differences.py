@@ -91,19 +91,24 @@ def differences_in(cluster: Mapping[str, object]) -> tuple[LabDifference, ...]:
 def described(differences: Iterable[LabDifference], *, decisive: bool = True) -> list[str]:
     """Describe the differences that can change a run's result or, if ``decisive`` is false, the harmless ones.
 
-    Each difference gets one line. If it occurs at several locations in the files, that line lists the first few.
+    A difference that occurs at several locations gets one line, which lists the first few. So do decisive settings
+    that the lab treats alike.
     """
-    places: dict[str, list[str]] = {}
+    alike: dict[tuple[str, str], list[LabDifference]] = {}
     for difference in differences:
         if difference.decisive == decisive:
-            text = (
-                difference.lab if difference.yours == ENTIRE_FILE else f"{difference.yours}: {difference.lab}"
-            )
-            places.setdefault(text, []).append(difference.place)
-    return [
-        f"{', '.join(at[:_PLACES_MAX])}{', …' if at[_PLACES_MAX:] else ''}: {text}"
-        for text, at in places.items()
-    ]
+            is_folded = decisive and " " not in difference.yours  # a setting's name, not a sentence
+            alike.setdefault(("" if is_folded else difference.yours, difference.lab), []).append(difference)
+    return [_line(group) for group in alike.values()]
+
+
+def _line(alike: Sequence[LabDifference]) -> str:
+    places = list(dict.fromkeys(difference.place for difference in alike))
+    at = ", ".join(places[:_PLACES_MAX]) + (", …" if places[_PLACES_MAX:] else "")
+    names = dict.fromkeys(difference.yours for difference in alike)
+    if len(names) > 1:  # Name a variable once, however many containers have it.
+        names = dict.fromkeys(name.rpartition(".environment.")[2] for name in names)
+    return f"{at}: {alike[0].lab}" if ENTIRE_FILE in names else f"{at}: {', '.join(names)}: {alike[0].lab}"
 
 
 def decisive_summary(differences: Sequence[LabDifference]) -> str:

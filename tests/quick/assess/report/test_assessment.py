@@ -136,6 +136,12 @@ def test_the_summary_does_not_pass_a_fix_off_as_verified() -> None:
     assert "Fix: sync=on (NOT verified)" in printed and "No fix was verified." in printed
 
 
+def test_the_summary_gives_a_shared_cause_once() -> None:
+    findings = tuple(replace(finding, remedy=None, cause="Unfenced.") for finding in (LOSS, TWO_WRITERS))
+    printed = " ".join(summary_text(failing_assessment(findings=findings)).split())
+    assert printed.count("Unfenced.") == 1 and "See 1, which has the same cause." in printed
+
+
 def test_the_summary_of_an_unknown_verdict_gives_the_reasons() -> None:
     assert "the reason" in summary_text(
         replace(UNTESTED, not_tested=(UntestedItem("A crash", "the reason"),))

@@ -125,13 +125,21 @@ class SummaryScreen:
         self._section("Differences from your files", [(("   - ", "yellow"), line) for line in lines])
 
     def _findings(self) -> None:
-        items = [
-            ((f"{entry.number}. ", "bold red" if entry.fails else "bold yellow"), _finding_line(entry))
+        entries = [
+            entry
             for entry in self._entries
             if entry not in self._waiting
             and not entry.finding.remaining_risk
             and not is_simulated(entry.finding, self._assessment)
         ]
+        items = []
+        first_with: dict[str, int] = {}
+        for entry in entries:
+            text = _cause_and_fix(entry)
+            if entry.finding.cause and first_with.setdefault(text, entry.number) != entry.number:
+                text = f"See {first_with[text]}, which has the same cause."
+            lead = f"{entry.number}. ", "bold red" if entry.fails else "bold yellow"
+            items.append((lead, f"{_finding_title(entry)} {text}".rstrip()))
         self._section("Confirmed findings", items)
         if items:
             self._omitted.append("the evidence for each finding")
@@ -217,13 +225,17 @@ class SummaryScreen:
         out.field("Cost", sentence(remedy.cost))
 
 
-def _finding_line(entry: FindingEntry) -> str:
-    finding, remedy = entry.finding, entry.finding.remedy
+def _finding_title(entry: FindingEntry) -> str:
+    finding = entry.finding
     marks = f" ({', '.join(entry.marks)})" if entry.marks else ""
     others = f" (and {count(len(finding.other_failures), 'other failure')})" if finding.other_failures else ""
-    text = f"{entry.title}{marks}: {finding.failure}{others}."
+    return f"{entry.title}{marks}: {finding.failure}{others}."
+
+
+def _cause_and_fix(entry: FindingEntry) -> str:
+    finding, remedy = entry.finding, entry.finding.remedy
     if remedy is None and entry.fails:
-        return f"{text} No fix was verified. {sentence(finding.cause)} {sentence(finding.no_remedy)}"
+        return f"No fix was verified. {sentence(finding.cause)} {sentence(finding.no_remedy)}"
     if remedy is None:
-        return f"{text} {sentence(finding.cause)}".rstrip()
-    return f"{text} Fix: {change_text(remedy)} ({entry.proof}). {sentence(finding.cause)}".rstrip()
+        return sentence(finding.cause)
+    return f"Fix: {change_text(remedy)} ({entry.proof}). {sentence(finding.cause)}"
