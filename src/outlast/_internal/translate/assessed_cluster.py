@@ -51,13 +51,15 @@ def translated_cluster(
     """Translate the files. Raises ConfigError unless they describe a replicated cluster with a known manager."""
 
     def read(settings: Sequence[str]) -> Imported:
-        stated = replace(options, settings=tuple(settings))
+        stated = replace(options, settings=tuple(settings), is_whole_cluster=not live)
         return import_files(files, ThisMachine(), format_=format_, options=stated, more=live)
 
     snapshot, names = ACTIVE_SNAPSHOT.get() or FileSnapshot(), [*(source.file for _, source in live), *files]
     with snapshot.active():
         imported = read(options.settings)
         editors = _editors(snapshot, dict.fromkeys(expanded(files)[0], format_) if format_ else {})
+    if imported.start_error:
+        raise imported.start_error
     require_own_manager(imported.spec)
     _require_replication(imported)
     require_known_manager(imported, names)

@@ -83,7 +83,7 @@ def _noted(draft: Draft, anywhere: At) -> Iterator[LabDifference]:
         if note.action is not Action.TAKEN and note.at not in warned
     ]
     for at, text, decisive, part in (*warnings, *notes):
-        key = at.key if at.key.replace(".", "").isidentifier() else shown(at.key)
+        key = at.key if at.key.replace(".", "").replace("-", "").isidentifier() else shown(at.key)
         yield LabDifference(
             file=at.file, line=at.line, yours=key or ENTIRE_FILE, lab=text, decisive=decisive, replaces=part
         )

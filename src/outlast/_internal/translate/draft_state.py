@@ -16,6 +16,7 @@ from pydantic import JsonValue
 from outlast._internal.base.config.formats.base import Path
 from outlast._internal.base.config.importers.base import Action, At, ImportNote, shown
 from outlast._internal.base.config.overrides import parse_override
+from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import LabDifference, ReplacedPart
 from outlast._internal.base.registry import default_system
 from outlast._internal.base.secrets import redacted_value, secrets_in
@@ -107,6 +108,8 @@ class DraftState:
         unrendered: The lines that were left out only because they are templates.
         server_list: The location of a list that holds all servers of the cluster, unlike one node's own file.
         unlinked: The location of each supposed standby for which the files configure no replication, by name.
+        is_one_host: Whether the files are a Compose project with one node, which each host of the cluster may run.
+        start_error: The error in a file that keeps the user's cluster from starting, although a lab would start.
     """
 
     machine: Machine
@@ -141,11 +144,18 @@ class DraftState:
     _copy: FileCopy | None = None
     server_list: At | None = None
     unlinked: dict[str, At] = field(default_factory=dict)
+    is_one_host: bool = False
+    start_error: ConfigError | None = None
 
     @property
     def is_single_server(self) -> bool:
         """Whether the files show that the cluster has only one server."""
         return self.server_list is not None and len(self.nodes) - self.added_nodes == 1
+
+    @property
+    def has_node_manager(self) -> bool:
+        """Whether any file suggests a manager that runs on the nodes, unlike a proxy or an operator."""
+        return bool(self.claims.keys() - {"streaming", "pgpool"} or self.unsupported)
 
     def read(self, fact: Fact, at: At) -> None:
         """Record that a file explicitly gives a key property of the cluster, such as its manager or its version."""

@@ -96,12 +96,14 @@ class ImportOptions:
         nodes: The number of nodes.
         cluster: The cluster to import, if the files describe several.
         settings: ``KEY=VALUE`` settings of the cluster file.
+        is_whole_cluster: Whether the files are taken to be all there is, so that no unseen program promotes a standby.
     """
 
     system: str | None = None
     nodes: int | None = None
     cluster: str | None = None
     settings: tuple[str, ...] = ()
+    is_whole_cluster: bool = False
 
 
 def location(at: At) -> str:

@@ -131,15 +131,16 @@ def _fit_programs(draft: Draft) -> None:
 
 
 def _drop_refused(draft: Draft, section: tuple[str, ...], reasons: Mapping[str, str]) -> None:
-    if reasons:
-        _, at = draft.settings[*section, next(iter(reasons))]
+    # The other settings are decisive differences, which every report lists.
+    if minor := list(filter(OF_THE_MACHINE.fullmatch, reasons)):
+        _, at = draft.settings[*section, minor[0]]
         draft.warn(
             at,
-            f"the installed {section[0]} rejects these settings, so they are skipped: {', '.join(reasons)}",
+            f"the installed {section[0]} rejects these settings, so they are skipped: {', '.join(minor)}",
             harmless=True,
         )
     for name, reason in reasons.items():
         _, at = draft.settings[*section, name]
-        harmless = OF_THE_MACHINE.fullmatch(name) is not None
+        harmless = name in minor
         draft.leave_out(at, reason, harmless=harmless)
         draft.retract((*section, name), reason, harmless=harmless)

@@ -67,9 +67,8 @@ def compare_servers(
         known: The names and addresses of each node that another file describes, by node name.
     """
     reached = [node for _, node in listed]
-    if missing := [
-        node.name for node in draft.nodes if node.hosts and node not in reached and _may_lead(node)
-    ]:
+    missing = [node.name for node in draft.nodes if node.hosts and node not in reached and _may_lead(node)]
+    if missing and not draft.is_one_host:
         draft.differ(backend.at, f"HAProxy does not list {joined(missing)} for writes", _LAB)
     is_checked = any("check" in server.options for server, _ in listed)
     for server, node in listed:

@@ -29,7 +29,7 @@ from outlast._internal.translate.machine import Machine
 from outlast._internal.translate.options import normalised, setting_option, withdraw_overridden
 from outlast._internal.translate.other_files import find_files, note_unread
 from outlast._internal.translate.placeholders import check_templates, naming_templates
-from outlast._internal.translate.postgres import UNFILLED_VERSION
+from outlast._internal.translate.postgres import ONLY_PGPOOL, UNFILLED_VERSION
 from outlast._internal.translate.topology import compare_topology
 
 _CHECKSUMS_BY_DEFAULT = 18
@@ -49,6 +49,7 @@ class Imported:
         formats: The formats of the files that were read.
         unreplicated: The warning that the files describe a single server, or servers that do not replicate. It is None
             if they describe a cluster, or if the user asked for one with ``--nodes``.
+        start_error: The error in a file that keeps the user's cluster from starting, although the lab would start.
     """
 
     spec: ClusterSpec
@@ -57,6 +58,7 @@ class Imported:
     warnings: tuple[Caveat, ...] = ()
     formats: frozenset[str] = frozenset()
     unreplicated: Caveat | None = None
+    start_error: ConfigError | None = None
 
     def of(self, action: Action) -> tuple[ImportNote, ...]:
         """Return the notes that have this ``action``."""
@@ -115,7 +117,8 @@ def import_files(
     timing = manager.timing_settings(spec) if isinstance(manager, PostgresSystem) else {}
     conflicts.check_settings(draft, timing)
     formats = frozenset(importer_of(source, format_).name for source in sources)
-    result = Imported(spec, _sorted_notes(draft, files), facts_of(draft, spec, timing), formats=formats)
+    notes, facts = _sorted_notes(draft, files), facts_of(draft, spec, timing)
+    result = Imported(spec, notes, facts, formats=formats, start_error=draft.start_error)
     sync_guard.warn_if_weaker(draft, stated_sync, spec)
     sync_guard.warn_if_unseen(draft, spec, result.fact(Fact.SYNC).evidence, sources)
     _warn_of_substitutes(draft, result, timing)
@@ -132,11 +135,11 @@ def _unreplicated(draft: Draft) -> Caveat | None:
     """Return a warning if the files show that there is no standby to fail over to."""
     if draft.options.nodes is not None:
         return None
-    if draft.is_single_server:
-        return Caveat(draft.server_list, "your cluster has one server and cannot fail over", harmless=True)
     if draft.unlinked and draft.options.system is None:
         text = f"no replication is configured for {joined(list(draft.unlinked))}"
         return Caveat(next(iter(draft.unlinked.values())), text, replaces="replication")
+    if draft.is_single_server:
+        return Caveat(draft.server_list, "your cluster has one server and cannot fail over", harmless=True)
     return None
 
 
@@ -205,6 +208,8 @@ def _read(
     more: Sequence[tuple[Importer, Source]] = (),
 ) -> Draft:
     draft = Draft(machine, options=options)
+    if options.is_whole_cluster:
+        draft.supply(ONLY_PGPOOL)
     readers = [*more, *((importer_of(source, format_), source) for source in sources)]
     for importer, source in sorted(readers, key=lambda entry: entry[0].rank):
         own = [other for reader, other in readers if reader is importer]
@@ -212,6 +217,9 @@ def _read(
             importer.read(source, draft)
         elif source is own[0]:
             importer.read_together(own, draft)
+    if options.is_whole_cluster and draft.system == "pgpool" and draft.has_node_manager:
+        # A file hints at a manager whose own files are missing.
+        return _read(sources, machine, format_, replace(options, is_whole_cluster=False), more)
     return draft
 
 

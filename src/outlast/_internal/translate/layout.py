@@ -69,7 +69,7 @@ def _remove_nodes(draft: DraftState, wanted: int) -> None:
         draft.leave_out(
             node.at, f"the node {node.name} is removed because of --nodes {wanted}", harmless=True
         )
-        _drop_ports(draft, node.name)
+        drop_ports(draft, node.name)
 
 
 def _add_nodes(draft: DraftState, wanted: int | None, fallback: At) -> None:
@@ -122,7 +122,7 @@ def _drop_foreign_services(draft: DraftState) -> None:
                 replaces="routing",
             )
             del draft.services[name]
-            _drop_ports(draft, name)
+            drop_ports(draft, name)
 
 
 def _drop_foreign_sections(draft: DraftState) -> None:
@@ -150,7 +150,8 @@ def _drop_foreign_tags(draft: DraftState) -> None:
         node.tags.clear()
 
 
-def _drop_ports(draft: DraftState, member: str) -> None:
+def drop_ports(draft: DraftState, member: str) -> None:
+    """Remove the forwarded ports of a node or a service that the lab does not run."""
     for path in list(draft.settings):
         if path[0] == "ports" and str(path[-1]).split("/")[0] == member:
             draft.retract(path, f"the lab has no {member}", harmless=True)

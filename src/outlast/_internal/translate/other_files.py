@@ -112,6 +112,8 @@ def find_files(arguments: Sequence[str]) -> FoundFiles:
             )
         found.read.extend(map(str, read))
         names = ", ".join(str(path.relative_to(argument)) for path in read)
+        if any(_COMPOSE_FILE.fullmatch(path.name) for path in read):
+            names += ", and the files that the containers use"
         found.warnings.append(f"{argument}: only these files were read: {names}")
     return found
 

@@ -30,7 +30,7 @@ BUFFERS_MAX_MB: Final = 512
 
 UNFILLED_VERSION: Final = "the version is an unrendered template"
 ONLY_PGPOOL: Final = "only pgpool.conf can promote a standby"
-"""The entry in ``Draft.supplied`` for a Compose project with no other manager, and no other source of that command."""
+"""The entry in ``Draft.supplied`` for a cluster with no other manager, and no other source of that command."""
 TLS_ON: Final = "ssl is on"
 """The entry in ``Draft.supplied`` that tells other importers that the user's servers accept TLS."""
 _OURS: Final = "Outlast manages the servers' listen addresses and file locations"

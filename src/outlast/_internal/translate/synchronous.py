@@ -64,7 +64,8 @@ def take_standby_names(draft: Draft, at: At, value: JsonValue, commit: JsonValue
         return
     take_sync(draft, at, "quorum" if wanted.quorum else "strict", count=wanted.count, strict=True)
     primaries = {node.name for node in draft.nodes if node.role == "primary"}
-    if "*" not in wanted.names and len(set(wanted.names) - primaries) < len(draft.nodes) - 1:
+    omits_standby = len(set(wanted.names) - primaries) < len(draft.nodes) - 1
+    if "*" not in wanted.names and omits_standby:
         draft.warn(
             at,
             "synchronous_standby_names lists only some standbys, but in the lab any standby can be synchronous",
@@ -74,7 +75,7 @@ def take_standby_names(draft: Draft, at: At, value: JsonValue, commit: JsonValue
     if strangers := [name for name in wanted.names if known and name != "*" and name.lower() not in known]:
         yours = f"synchronous_standby_names lists {shown(', '.join(strangers))}, but no node has that name"
         draft.differ(at, yours, "the lab lists its own standbys")
-    elif "*" not in wanted.names and len(set(wanted.names)) < len(draft.nodes):
+    elif "*" not in wanted.names and len(set(wanted.names)) < len(draft.nodes) and not omits_standby:
         yours = "synchronous_standby_names does not list every node"
         draft.differ(at, yours, "in the lab, each new primary waits for any of the other nodes")
     if as_boolean(commit) is False or str(commit).lower() == "local":

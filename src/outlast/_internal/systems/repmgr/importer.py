@@ -6,7 +6,7 @@ Source: repmgr documentation, "repmgr configuration" and "repmgrd setup and conf
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from pydantic import JsonValue
@@ -56,6 +56,7 @@ _DEFAULT: Final = "repmgr's default"
 _MANUAL: Final = "failover is manual, so no standby is promoted automatically"
 _MANUAL_BY_DEFAULT: Final = f"failover is manual ({_DEFAULT}), so no standby is promoted automatically"
 _FAILOVER: Final = ("repmgr", "failover")
+_UNFILLED_NAME: Final = re.compile(r"^[ \t]*node_name[ \t]*=[ \t']*[\w-]*(\[.+\]|<[^%].*>)", re.MULTILINE)
 
 
 class RepmgrImporter:
@@ -72,6 +73,15 @@ class RepmgrImporter:
     def read(self, source: Source, draft: pg.Draft) -> None:
         """Add the file's node (or repmgr witness server) and its settings to ``draft``, the cluster being imported."""
         take_repmgr_conf(draft, source, None)
+
+    def read_together(self, sources: Sequence[Source], draft: pg.Draft) -> None:
+        """Read each node's file. A template whose ``node_name`` is yet to be filled in is read only if all are such."""
+        filled = [source for source in sources if not _UNFILLED_NAME.search(source.text)]
+        for source in sources:
+            if source in filled or not filled:
+                self.read(source, draft)
+            else:
+                draft.leave_out(At(source.file, None, ""), "this file is a template, so it is not a node")
 
 
 def take_repmgr_conf(draft: pg.Draft, source: Source, node: pg.DraftNode | None) -> None:

@@ -50,7 +50,12 @@ _OBSERVERS: Final = re.compile(r"pgadmin|adminer|pgweb|pghero|pgwatch|exporter|c
 _HARMLESS_VARIABLE: Final = re.compile(
     r"TZ|LANG|LC_\w+|PGDATA|PGVERSION|\w+_(DATA_DIR|LOG_?LEVEL|DEBUG|USER(NAME)?|DB|DATABASE)|PATRONI_(NAME|LOG_\w+)"
     r"|ALLOW_NONE_AUTHENTICATION|ETCDCTL_\w+|(SPILO|PATRONI)_CONFIGURATION"
+    r"|PATH|LANGUAGE|TERM|EDITOR|PAGER|DEBIAN_FRONTEND|VIRTUAL_ENV|PIP_\w+|PYTHON(UNBUFFERED|DONTWRITEBYTECODE)"
 )
+_PLAIN_CLIENT: Final = re.compile(
+    r"(\S*sh -c )?[\"']?(sleep|tail|pgbench|pg_dump\w*|pg_isready) [^;&|`\n]*|(/bin/)?(ba)?sh"
+)
+"""Matches the command of a client that cannot reconfigure the cluster, as a setup job can."""
 _HARMLESS_KEYS: Final = (
     *(
         "container_name",
@@ -119,7 +124,8 @@ class ComposeImporter:
             _take_nodes(nodes, cluster, draft)
         else:
             draft.without_servers = project.at
-        _take_others(cluster, draft)
+        servers = [member.container for member in members if member.purpose == SERVER]
+        _take_others(cluster, [server for server in servers if server not in cluster.nodes], draft)
         _warn_of_siblings(members, cluster, draft)
         _warn_of_redefined(project, members, draft)
         beside = [container for containers in cluster.others.values() for container in containers]
@@ -208,6 +214,8 @@ def _take_nodes(nodes: Sequence[Classified], cluster: ContainerCluster, draft: D
     CONTAINER_READERS[strongest.system].read(cluster, draft)
     take_database(draft, cluster.primary)
     take_node_ports(draft, cluster)
+    if len(draft.nodes) == 1 and strongest.role.strength >= MANAGED and not draft.is_single_server:
+        draft.is_one_host = bool(cluster.primary.service.keys() & {"ports", "network_mode"})
     if "pgpool" in cluster.others and strongest.role.strength < MANAGED:
         draft.claim("pgpool", 7, cluster.others["pgpool"][0].at)
 
@@ -280,7 +288,7 @@ def _warn_of_redefined(project: LoadedProject, members: Sequence[Classified], dr
             )
 
 
-def _take_others(cluster: ContainerCluster, draft: Draft) -> None:
+def _take_others(cluster: ContainerCluster, outsiders: Sequence[Container], draft: Draft) -> None:
     # Import PgBouncer last, because the port that it connects to is compared with HAProxy's ports.
     for kind, containers in sorted(cluster.others.items(), key=lambda entry: entry[0] == "pgbouncer"):
         if kind == "pgpool" and cluster.nodes and draft.system != "pgpool":
@@ -298,7 +306,7 @@ def _take_others(cluster: ContainerCluster, draft: Draft) -> None:
                 replaces="routing",
             )
         elif kind in SERVICES:
-            take_service(draft, kind, containers)
+            take_service(draft, kind, containers, outsiders)
             if kind == "pgpool":
                 draft.claim(kind, 7, containers[0].at)
 
@@ -331,9 +339,16 @@ def _note_rest(members: Sequence[Classified], draft: Draft) -> None:
             )
         if container.at not in noted:
             why = _LEFT_OUT.get(member.purpose, "the lab for this cluster does not use it")
-            draft.leave_out(container.at, why, harmless=_OBSERVERS.search(container.labels) is not None)
+            is_client = member.purpose == JOB and _PLAIN_CLIENT.fullmatch(_command_of(container))
+            draft.leave_out(
+                container.at, why, harmless=bool(is_client or _OBSERVERS.search(container.labels))
+            )
         elif container.at in used and member.purpose in (SERVER, "etcd", *PROXIES):
             _note_member(draft, container, noted)
+
+
+def _command_of(container: Container) -> str:
+    return " ".join(part.text.strip() for part in container.command)
 
 
 def _note_wiring(draft: Draft, members: Sequence[Classified]) -> None:
@@ -382,7 +397,7 @@ def _note_member(draft: Draft, container: Container, noted: Collection[At]) -> N
     for key in keys:
         if key not in known:
             draft.differ(key.at, f"the container option {key}", "the lab does not apply it")
-    command = " ".join(word for part in container.command for word in part.text.split())
+    command = " ".join(_command_of(container).split())
     if command and not _PLAIN_COMMAND.fullmatch(command):
         draft.differ(
             container.place("command"), "the container starts through a script", "the lab does not run it"

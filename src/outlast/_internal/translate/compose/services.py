@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from typing import Final
 
 from outlast._internal.base.config.importers.base import At, Source, shown
@@ -16,8 +17,9 @@ from outlast._internal.translate.compose.compose_environment import (
     take_service_variable,
 )
 from outlast._internal.translate.compose.readers import ContainerCluster
-from outlast._internal.translate.draft import Draft
+from outlast._internal.translate.draft import Draft, DraftNode
 from outlast._internal.translate.evidence import Fact
+from outlast._internal.translate.layout import drop_ports
 from outlast._internal.translate.listed_nodes import ListedServer, listed_nodes
 from outlast._internal.translate.postgres import ONLY_PGPOOL
 
@@ -29,10 +31,12 @@ _SETTINGS_FILE: Final = re.compile(r"^(?!.*(hba|pcp|keepalived|syslog)).*\.(conf
 _SERVICE_PORTS: Final = (6432, 9999, 5432, 9187, 9090, 9093, 3000)
 
 
-def take_service(draft: Draft, kind: str, containers: list[Container]) -> None:
+def take_service(
+    draft: Draft, kind: str, containers: list[Container], outsiders: Sequence[Container] = ()
+) -> None:
     """Import the first of `containers` as the lab's only service of this kind, such as its HAProxy.
 
-    For a proxy, the configuration is imported too.
+    For a proxy, the configuration is imported too. `outsiders` are the project's servers that are not nodes.
     """
     container = containers[0]
     name = draft.service(kind, container.name, container.at)
@@ -40,7 +44,10 @@ def take_service(draft: Draft, kind: str, containers: list[Container]) -> None:
     for other in containers[1:]:
         draft.change(other.at, f"the lab runs only one {kind} service, {name}", harmless=kind not in PROXIES)
     if kind in PROXIES:
+        known = len(draft.nodes)
         _take_configuration(draft, kind, container)
+        if added := draft.nodes[known:]:
+            _settle_listed(draft, container, added, outsiders)
     writes = {port for port, purpose in draft.binds.items() if not purpose} if kind == "haproxy" else set()
     if writes and (ports := _ports(container)) and not writes & {target for _, target, _ in ports}:
         draft.differ(
@@ -67,12 +74,9 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
         _take_pgpool_backends(draft, container)
         take_pgpool_defaults(draft, container)
     source = addition or source
-    if (
-        kind == "pgpool"
-        and before
-        and draft.claims.keys() <= {"streaming", "pgpool"}
-        and not _may_add_failover(container)
-    ):
+    if kind == "pgpool" and _may_add_failover(container):
+        draft.supplied.discard(ONLY_PGPOOL)
+    elif kind == "pgpool" and before and not draft.has_node_manager:
         draft.supply(ONLY_PGPOOL)
     if source is not None:
         try:
@@ -90,16 +94,6 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
             f"no failover command was found for {container.name}, but Pgpool-II in the lab does promote a standby; "
             "if another cluster manager handles promotion, specify it with --system",
         )
-    added = draft.nodes[len(before) :]
-    if before:
-        for node in added:
-            draft.warn(
-                node.at,
-                f"{kind} lists the server {node.name}, which is not a node of this project, so it was not imported",
-            )
-        del draft.nodes[len(before) :]
-    elif added:
-        draft.unknown(Fact.SYNC, "set on the servers, which are outside this project", added[0].at)
     if missing := next((name for name in container.missing if _SETTINGS_FILE.search(name)), None):
         if kind == "pgpool":
             draft.unknown(Fact.TIMING, f"may be set in {shown(missing)}, which is missing", missing.at)
@@ -118,6 +112,39 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
             f"the configuration file of {container.name} was not found, so the lab's configuration will differ; "
             "import that file too",
         )
+
+
+def _settle_listed(
+    draft: Draft, proxy: Container, added: list[DraftNode], outsiders: Sequence[Container]
+) -> None:
+    """Decide whether the servers that only a proxy lists, `added`, stay nodes of the cluster."""
+    own, at = draft.nodes[: -len(added)], added[0].at
+    if not own:
+        draft.unknown(Fact.SYNC, "set on the servers, which are outside this project", at)
+        return
+    unlinked = {node.name: node.at for node in added if any(node.hosts & other.hosts for other in outsiders)}
+    # Compose resolves a bare name only to a container.
+    are_remote = proxy.service.keys() & {"network_mode", "extra_hosts"} or all(
+        "." in "".join(node.hosts) for node in added
+    )
+    is_listed = at.file in own[0].files - {own[0].at.file}
+    if len(own) == 1 and unlinked:
+        draft.server_list = at
+        draft.unlinked |= unlinked
+    elif len(own) == 1 and draft.is_one_host and are_remote and (is_listed or added[1:]):
+        text = f"each server that {proxy.name} lists is assumed to run this project"
+        draft.assume(Fact.NODES, text, at)
+        draft.warn(At(at.file, None, ""), text)
+        if not is_listed:  # The project's node is one of the listed servers, under another name.
+            added[0].tags, added[0].priority = own[0].tags, own[0].priority
+            drop_ports(draft, draft.nodes.pop(0).name)
+        return
+    for node in added:
+        draft.warn(
+            node.at,
+            f"{proxy.name} lists the server {node.name}, which is not a node of this project, so it was not imported",
+        )
+    del draft.nodes[len(own) :]
 
 
 def _may_add_failover(container: Container) -> bool:

@@ -8,16 +8,19 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import product
 from pathlib import Path
 from textwrap import dedent
 from typing import Final
 
+from outlast._internal.base.config.document import Document
 from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
 from outlast._internal.base.config.importers.base import At, Source, shown
 from outlast._internal.base.config.importers.importer import ReadsNodes
 from outlast._internal.base.config.importers.registry import IMPORTERS
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.purpose import STOCK_IMAGE
 from outlast._internal.deployment.compose.roles import MANAGED, ContainerRole
 from outlast._internal.deployment.compose.shell import embedded, runs
 from outlast._internal.deployment.compose.variables import Text
@@ -63,6 +66,9 @@ _DECISIVE: Final = re.compile(
     r"synchronous|ttl|loop_wait|retry_timeout|nofailover|nosync|failsafe|maximum_lag|^\s*$"
     r"|^\s+mode:|use_pg_rewind|use_slots|replicatefrom|_priority|_(start|stop)_timeout|check_timeline"
 )
+_PLAIN_IMAGE: Final = re.compile(r"postgres|python|debian|ubuntu|alpine|(rocky|alma)linux")
+"""Matches the images that have no entrypoint which could render a template."""
+_UNPARSABLE: Final = re.compile(r"^[ \t]*[\w.]+:[ \t]+(&\w+[ \t]+)?\{\{", re.MULTILINE)
 _SPILO_LAG_BYTES: Final = 33_554_432
 
 
@@ -172,7 +178,47 @@ def _scope(container: Container) -> Text | None:
 def _configuration(container: Container) -> Source | None:
     if text := container.variable("SPILO_CONFIGURATION", "PATRONI_CONFIGURATION"):
         return replace(embedded(text), text=dedent(embedded(text).text))
+    return None if _writes_own_file(container) else _given_file(container)
+
+
+def _given_file(container: Container) -> Source | None:
     return container.configuration(lambda source: _SECTION.search(source.text) is not None)
+
+
+def _writes_own_file(container: Container) -> bool:
+    """Return whether the container is a stock Spilo, which generates its postgres.yml and reads no other file."""
+    is_spilo = any("spilo" in name and STOCK_IMAGE.fullmatch(name) for name in container.repositories)
+    is_replaced = any(file.name in ("postgres.yml", "launch.sh") for file in container.files)
+    return is_spilo and not (container.command or container.build or is_replaced)
+
+
+def _check_rendered(draft: Draft, container: Container, source: Source) -> None:
+    """Record an error if Patroni is started directly on a template that is not valid YAML."""
+    template = _UNPARSABLE.search(source.text)
+    command = " ".join(part.text.strip() for part in container.command)
+    started = re.fullmatch(r"(?:\S*python3? )?(?:\S*/)?patroni (\S+)", command)
+    if not (
+        template and started and container.stage and any(map(_PLAIN_IMAGE.fullmatch, container.repositories))
+    ):
+        return
+    is_given = any(file.target == started[1] and file.source for file in container.files)
+    if is_given and not any(Path(started[1]).name in run.text for run in container.stage.runs):
+        at = At(source.file, source.text.count("\n", 0, template.end()) + 1, "")
+        text = "Patroni cannot start, because nothing in the project renders this template"
+        draft.warn(at, text)
+        draft.start_error = at.error(
+            text, hint="replace each {{ … }} with its value, or use the rendered file"
+        )
+
+
+def _with_address_variables(document: Document, container: Container) -> Document:
+    """Return the document with each of its addresses replaced by the variable that overrides it, if there is one."""
+    for path in product(("postgresql", "restapi"), ("listen", "connect_address")):
+        section = document.data.get(path[0])
+        value = container.variable(f"PATRONI_{'_'.join(path).upper()}")
+        if value and isinstance(section, dict) and path[1] in section:
+            document = document.with_value(path, str(value), document.place(path))
+    return document
 
 
 def _value(source: Source | None, key: str) -> str:
@@ -202,9 +248,16 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode, sou
     Spilo needs no file, because it has its own template.
     """
     is_spilo = "spilo" in container.labels
+    if _writes_own_file(container) and (unread := _given_file(container)):
+        text = (
+            "Spilo does not read this file, and neither does the lab; put its settings in SPILO_CONFIGURATION"
+        )
+        draft.leave_out(At(unread.file, None, ""), text, harmless=True)
+        draft.warn(At(unread.file, None, ""), text, harmless=True)
     if source is None and (not is_spilo or container.missing):
         return False
     source = source or Source(container.at.file, "\n" * ((container.at.line or 1) - 1))
+    _check_rendered(draft, container, source)
     lines = source.text.splitlines()
     if is_spilo and not re.search(r"(?m)^(bootstrap:|\{)", source.text):
         lines.append("bootstrap: {dcs: {}}")  # Spilo's own template supplies this section
@@ -220,7 +273,7 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode, sou
             lines[number] = ""
     edited = replace(source, text="\n".join(lines))
     try:
-        document = yaml_document(edited, draft)
+        document = _with_address_variables(yaml_document(edited, draft), container)
     except ConfigError:
         if is_template:
             return False
@@ -239,7 +292,7 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode, sou
 
 
 def _check_own(draft: Draft, container: Container, address: str, at: At) -> None:
-    if not container.is_named_in(address):
+    if not container.is_named_in(address) and container.text("network_mode") != "host":
         yours = f"{shown(address)} is not an address of the container {container.name}"
         draft.differ(at, yours, "in the lab, all nodes can reach each other")
 
@@ -281,7 +334,9 @@ def _drop_unfilled(draft: Draft, lines: list[str], at: At, unfilled: re.Match[st
             "password",
         )
         key = at.key if at.key.isidentifier() else "this line"
-        draft.leave_out(replace(at, key=key), "the value is substituted at run time", harmless=is_identity)
+        draft.leave_out(
+            replace(at, key=key), "the value is a placeholder, so it is not imported", harmless=is_identity
+        )
 
 
 def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None:
