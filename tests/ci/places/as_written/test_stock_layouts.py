@@ -8,7 +8,7 @@ import pytest
 from checkout import CHECKOUT
 from sound_files import write
 
-from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import described
 from outlast._internal.deployment.formats.units import load_unit
 from outlast._internal.deployment.services import running, services_at_boot, services_of
@@ -21,6 +21,7 @@ from outlast._internal.places.as_written.running import archiver
 from outlast._internal.places.as_written.running.cluster import StackCluster
 from outlast._internal.places.as_written.sandbox import patroni_files
 from outlast._internal.places.as_written.sandbox.roots import tls_paths
+from outlast._internal.places.as_written.software.lacking import debian_tools
 from outlast._internal.places.as_written.startup.start_logs import is_file_at_fault
 from outlast._internal.review.files import review_files
 
@@ -59,16 +60,14 @@ def test_start_conf_decides_about_a_reboot_and_never_disturbs_patroni(prod, mode
     assert [one for one in services_of(host) if one.program == "postgres"] == []
 
 
-def test_the_files_that_pg_createcluster_writes_are_held_back(prod, monkeypatch):
+def test_the_files_that_pg_createcluster_writes_are_held_back(prod):
     edit(prod / "db1" / PATRONI, "  bin_dir:", f"  config_dir: /{DEBIAN}\n  bin_dir:")
     edit(prod / "db1" / PATRONI, "bootstrap:\n", "bootstrap:\n  method: own\n  own: {command: /etc/new.sh}\n")
     files = {f"{DEBIAN}/{name}": "port = 5432\n" for name in ("postgresql.conf", "conf.d/a.conf")}
     stack = read(prod, files | {"etc/new.sh": "#!/bin/sh\npg_createcluster 16 main\n"})
     assert stack.hosts[0].matching(f"/{DEBIAN}/*") == [f"/{DEBIAN}/conf.d/a.conf"]
     assert stack.hosts[0].text(f"{patroni_files.CONFIG_FILES}/postgresql.base.conf") == "port = 5432\n"
-    monkeypatch.setattr(patroni_files, "locate", lambda _name: None)
-    with pytest.raises(UnavailableError, match=r"lacks pg_createcluster.*install postgresql-common"):
-        patroni_files.require_debian_tools(stack)
+    assert debian_tools(stack) == {"pg_createcluster"}
 
 
 def test_aliases_masked_units_and_unmet_conditions_start_nothing(prod):

@@ -22,7 +22,7 @@ from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.places.as_written.reading.effective import effective_spec
 from outlast._internal.places.as_written.reading.reader import read_stack, stack_of
 from outlast._internal.places.as_written.remedies.fixes import changes_of, with_fix
-from outlast._internal.places.as_written.software import patroni_fetch, programs
+from outlast._internal.places.as_written.software import lacking, patroni_fetch
 from outlast._internal.places.as_written.software.newer_settings import leave_out_newer_settings
 from outlast._internal.places.as_written.software.patroni_builds import bundled_patroni
 from outlast._internal.places.as_written.software.patroni_changes import changed_settings, is_usable
@@ -48,7 +48,7 @@ def site(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("OUTLAST_CACHE", str(tmp_path / "cache"))
     monkeypatch.setenv("OUTLAST_FETCH", "no")
-    monkeypatch.setattr(programs, "require_programs", lambda *_: None)
+    monkeypatch.setattr(lacking, "lacking_programs", lambda *_: [])
     shutil.copytree(EXAMPLE, "site")
 
 

@@ -3,17 +3,26 @@
 import pytest
 from tests.quick.deployment.test_loose_files import HAPROXY, PROJECT, decisive, hosts_of, node
 
-from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.deployment.model.patroni import local_config
 from outlast._internal.deployment.services import running
 from outlast._internal.deployment.stack.facts import host_facts, version_of
+from outlast._internal.places.as_written.guest.journal import plain_log
 from outlast._internal.places.as_written.production.settings import server_settings
 from outlast._internal.places.as_written.reading.reader import read_stack
+from outlast._internal.places.as_written.software import lacking
 from outlast._internal.places.as_written.software.newer_settings import (
     leave_out_foreign_parameters,
     leave_out_newer_settings,
     leave_out_old_pgpool_settings,
 )
-from outlast._internal.places.as_written.startup.obstacles import require_backends, require_dcs
+from outlast._internal.places.as_written.startup.obstacles import (
+    require_backends,
+    require_client_rule,
+    require_dcs,
+    require_reachable_nodes,
+)
 
 POOL = "listen_addresses = '*'\nbackend_hostname0 = 'north'\nbackend_hostname1 = 'south'\n"
 SERVERS = """\
@@ -28,6 +37,7 @@ services:
 def read(tmp_path):
     def write_and_read(files):
         for name, text in files.items():
+            (tmp_path / name).parent.mkdir(exist_ok=True)
             (tmp_path / name).write_text(text)
         return read_stack([str(tmp_path)])
 
@@ -115,7 +125,96 @@ def test_a_proxy_in_http_mode_is_refused(read):
         require_backends(stack, "host=haproxy1 port=5000")
 
 
-@pytest.mark.parametrize(("switch", "names"), [("off", ["wd_port"]), ("on", [])])
-def test_the_port_of_an_old_watchdog_is_left_out_only_if_that_is_off(read, switch, names):
-    (service,) = running(read({"pgpool.conf": f"{POOL}use_watchdog = {switch}\nwd_port = 9000\n"}), "pgpool")
-    assert [gap.yours for gap in leave_out_old_pgpool_settings(service, "")] == names
+@pytest.mark.parametrize("newer", ["", "backend_clustering_mode = 'streaming_replication'\n"])
+def test_the_port_of_an_unused_old_watchdog_is_left_out(read, newer):
+    (service,) = running(read({"pgpool.conf": f"{POOL}{newer}wd_port = 9000\n"}), "pgpool")
+    (gap,) = leave_out_old_pgpool_settings(service, "")
+    assert (gap.yours, gap.decisive) == ("wd_port", bool(newer))
+
+
+def test_an_old_watchdog_is_refused_with_its_cause(read):
+    (service,) = running(read({"pgpool.conf": f"{POOL}use_watchdog = on\nwd_port = 9000\n"}), "pgpool")
+    with pytest.raises(ConfigError, match=r"form of Pgpool-II 4\.1"):
+        list(leave_out_old_pgpool_settings(service, ""))
+
+
+def repmgr(number, host):
+    return f"node_id={number}\nnode_name=n{number}\nconninfo='host={host}'\ndata_directory='/srv/pg'\n"
+
+
+def test_a_node_has_its_containers_address_whatever_conninfo_says(read):
+    service = "  n@: {image: debian, command: sleep 9h, volumes: [./n@:/etc/postgresql/15/main],\n"
+    service += "    networks: {lan: {ipv4_address: 192.0.2.@}}}\n"
+    files = {f"n{number}/repmgr.conf": repmgr(number, f"192.0.2.{number}") for number in "12"}
+    files["compose.yml"] = "services:\n" + service.replace("@", "1") + service.replace("@", "2")
+    require_reachable_nodes(read(files))
+    with pytest.raises(ConfigError, match=r"names 192\.0\.2\.20, but n2 has the address 192\.0\.2\.2\b"):
+        require_reachable_nodes(read({"n2/repmgr.conf": repmgr(2, "192.0.2.20")}))
+
+
+@pytest.mark.parametrize(("directories", "address"), [(["n1"], "192.0.2.2"), (["n1", "n2"], "192.0.2.1")])
+def test_only_a_borrowed_postgresql_conf_gets_its_hosts_address(read, directories, address):
+    files = {f"n{number}/repmgr.conf": repmgr(number, f"192.0.2.{number}") for number in "12"}
+    files |= {f"{name}/postgresql.conf": "listen_addresses = 'localhost,192.0.2.1'\n" for name in directories}
+    assert running(read(files), "postgres")[1].settings()["listen_addresses"] == f"localhost,{address}"
+
+
+def test_a_server_file_that_no_node_gets_prevents_a_pass(read):
+    files = {f"n{number}/repmgr.conf": repmgr(number, f"192.0.2.{number}") for number in "12"}
+    stack = read(files | {"other/postgresql.conf": "fsync = off\n"})
+    assert [name for name, _, _ in decisive(stack)] == ["postgresql.conf"]
+
+
+def test_one_machines_variables_are_the_pattern_for_the_others(read):
+    compose = "services:\n  db: {image: x/patroni, volumes: [./p.yml:/p.yml], network_mode: host,\n"
+    compose += "    environment: [PATRONI_NAME=own, 'PATRONI_POSTGRESQL_CONNECT_ADDRESS=${IP}:5432']}\n"
+    with pytest.raises(ConfigError, match=r"compose.yml:3: \w+ needs the variable IP"):
+        read({"compose.yml": compose, "p.yml": node(), "haproxy.cfg": HAPROXY})
+    stack = read({".env.example": "IP=192.0.2.1\n"})
+    first, second = map(local_config, running(stack, "patroni"))
+    assert first.name.text == "own" != second.name.text
+    assert second.settings["postgresql.connect_address"].text == "192.0.2.7:5432"
+    assert "there is no .env" in [gap.yours for gap in stack.gaps]
+
+
+def test_a_dcs_address_at_which_only_patroni_runs_is_refused(read):
+    with pytest.raises(ConfigError, match="needs etcd at b,"):
+        require_dcs(read(PROJECT | {"p.yml": PROJECT["p.yml"].replace("host: etcd", "host: b")}))
+
+
+def test_an_advertised_port_on_which_nothing_listens_is_refused(read):
+    variables = "PATRONI_POSTGRESQL_CONNECT_ADDRESS=192.0.2.1:7000\nPATRONI_POSTGRESQL_LISTEN=0.0.0.0:5432\n"
+    with pytest.raises(ConfigError, match="advertises port 7000 but listens on 5432"):
+        require_reachable_nodes(read({"p.yml": node(), "patroni.env": variables}))
+
+
+def test_a_login_without_a_rule_is_refused_with_one_that_has_a_rule(read):
+    stack = read({"repmgr.conf": repmgr(1, "192.0.2.1"), "pg_hba.conf": "host Shop all 192.0.2.0/24 md5\n"})
+    require_client_rule(stack, "app", "Shop")
+    with pytest.raises(ConfigError) as refusal:
+        require_client_rule(stack, "app", "appdb")
+    assert refusal.value.hint.endswith(": --set database=Shop")
+
+
+def test_a_failover_through_a_shared_volume_does_not_run_as_written(read):
+    compose = SERVERS.replace("south: {", "south: {volumes: ['flag:/flag'], ").replace(
+        "[./", "['flag:/flag', ./"
+    )
+    with pytest.raises(ConfigError, match="reaches the servers through /flag"):
+        read({"compose.yml": compose, "pgpool.conf": f"{POOL}failover_command = 'touch /flag/go'\n"})
+
+
+def test_a_dropped_parameter_dates_files_that_state_no_version(read):
+    assert version_of(read({"pgpool.conf": POOL, "postgresql.conf": "wal_keep_segments = 9\n"})) == 12
+
+
+def test_one_command_installs_everything_that_is_missing(read, monkeypatch):
+    stack = read({"p.yml": node(), "haproxy.cfg": HAPROXY})
+    monkeypatch.setattr(lacking, "locate", lambda name: name != "haproxy")
+    monkeypatch.setattr(lacking, "installed", list)
+    with pytest.raises(UnavailableError, match="outlast install haproxy && outlast install postgresql 14"):
+        lacking.require_programs(ClusterSpec(version=14), stack)
+
+
+def test_a_csv_log_is_forwarded_as_plain_lines():
+    assert plain_log('noon,,,7,,,,,,,,FATAL,XX000,"no ""a"", b",,\n') == 'noon [7] FATAL:  no "a", b'

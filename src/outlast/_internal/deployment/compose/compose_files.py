@@ -59,14 +59,14 @@ class LoadedProject:
     redefined: list[Text] = field(default_factory=list)
 
 
-def load_project(sources: Sequence[Source]) -> LoadedProject:
-    """Load files as one project. Raises ConfigError with the file and line."""
+def load_project(sources: Sequence[Source], supplied: Mapping[str, str] | None = None) -> LoadedProject:
+    """Load files as one project, with any `supplied` variables. Raises ConfigError with the file and line."""
     first = Path(sources[0].file)
     beside = [
         first.with_name(name) for name in _OVERRIDES if len(sources) == 1 and first.name in DEFAULT_NAMES
     ]
     override = next((str(path) for path in beside if os.path.isfile(path)), None)
-    variables = _with_env_files(os.environ, [first.parent / ".env"])
+    variables = _with_env_files({**(supplied or {}), **os.environ}, [first.parent / ".env"])
     loader = _Loader()
     model = loader.load(
         [*sources, *([Source.read(override)] if override else [])], first.parent, variables, ()

@@ -62,7 +62,9 @@ _CLIENT_VARIABLE: Final = re.compile(
 )
 _SERVER_VARIABLE: Final = re.compile(r"PGDATA|POSTGRES(QL)?_(PASSWORD|REPLICATION_MODE|HOST_AUTH_METHOD)")
 _UPSTREAM_VARIABLE: Final = re.compile(r"(POSTGRES(QL)?|PG)_(MASTER|PRIMARY|REPLICATION)_HOST")
-_IDLE: Final = runs(r"sleep[ \t]+inf\w*|tail[ \t]+-[fF]|s?sshd|init|systemd|supervisord|runsvdir")
+_IDLE: Final = runs(
+    r"sleep[ \t]+(?:inf\w*|\d+[hd]|\d{4,})|tail[ \t]+-[fF]|s?sshd|init|systemd|supervisord|runsvdir"
+)
 
 
 def purpose_of(container: Container, role: ContainerRole | None, starts: Iterable[str]) -> str:
@@ -181,9 +183,12 @@ def _by_circumstance(
     if not only_options and not container.unseen_scripts:
         # The image's own command may be a script that its Dockerfile generates.
         is_node = is_managed and container.keeps_data and not container.own_command
-        is_idle = container.find(_IDLE) and (container.keeps_data or is_managed)
+        has_server_files = container.keeps_data or any(
+            file.target.startswith("/etc/postgresql/") for file in container.files
+        )
+        is_idle = container.find(_IDLE) and (has_server_files or is_managed)
         is_host = (is_node or is_idle) and not _JOB_NAME.search(name)
-        if is_host and not is_client and (is_postgresql or container.keeps_data):
+        if is_host and not is_client and (is_postgresql or has_server_files):
             return SERVER
         if is_stock or container.stage is not None or not has_identity or _JOB_NAME.search(name):
             return JOB if is_postgresql or container.keeps_data else OTHER

@@ -13,9 +13,10 @@ from shlex import quote
 from typing import Final
 
 from outlast._internal.deployment.compose.container import Container
+from outlast._internal.deployment.compose.long_form import as_mapping
 from outlast._internal.deployment.compose.shell import split_words
 from outlast._internal.deployment.formats.addresses import host_and_port, is_address
-from outlast._internal.deployment.hosts import HostFile
+from outlast._internal.deployment.hosts import HostFile, PlacementLimitError
 from outlast._internal.deployment.loose.files import LooseFile
 from outlast._internal.deployment.loose.site import LooseSite
 
@@ -44,6 +45,14 @@ def _variables(node: Container) -> LooseFile:
 def prepare_machines(site: LooseSite, nodes: Sequence[Container]) -> None:
     """Prepare for a project that runs on each of several machines. Raises ConfigError."""
     compose = site.of("compose")[0]
+    for node in nodes:
+        for name, value in node.env.items():
+            if value.unset and re.fullmatch(r"PATRONI_\w+_(ADDRESS|HOSTS?)", name):
+                raise PlacementLimitError(
+                    f"{name} needs the variable {value.unset[0]}; put one machine's value in .env",
+                    file=value.at.file,
+                    line=value.at.line,
+                )
     setters = {file.code: file for file in map(_variables, nodes) if file.code}
     if len(setters) > 1 and len(site.of("patroni")) > 1:
         raise compose.refusal(
@@ -75,6 +84,20 @@ def prepare_servers(site: LooseSite, servers: Sequence[Container]) -> None:
         "the lab does not run them, and sets up replication itself",
         decisive=True,
     )
+
+
+def require_network_failover(site: LooseSite, pool: Container, servers: Sequence[Container]) -> None:
+    """Raise ConfigError if Pgpool-II may promote through Docker or a shared volume, which the lab's hosts lack."""
+    if not any(file.pgpool.has_failover_command for file in site.of("pgpool")):
+        return
+    scripts = "\n".join(file.code for file in site.of("pgpool", ""))
+    for target, mount in as_mapping(pool.service.get("volumes")).items():
+        is_shared = any((mount.get("volume") or mount.get("path")) in server.volumes for server in servers)
+        holds_trigger = re.search(rf"(?im)^(?=.*(trigger|touch)).*{re.escape(target)}", scripts)
+        if target.endswith("docker.sock") or (is_shared and holds_trigger):
+            raise site.of("compose")[0].refusal(
+                f"{pool.name} reaches the servers through {target}, which the lab's hosts do not share"
+            )
 
 
 def server_options(server: Container) -> dict[str, str]:

@@ -12,12 +12,12 @@ from shlex import join, quote
 from typing import Final
 
 from outlast._internal.deployment.commands import code_of
-from outlast._internal.deployment.compose.compose_files import load_project
+from outlast._internal.deployment.compose.compose_files import LoadedProject, load_project
 from outlast._internal.deployment.compose.container import Container
 from outlast._internal.deployment.compose.images import IMAGE_DIRECTORY, VERSION_IN_PACKAGE, VERSION_IN_TAG
 from outlast._internal.deployment.compose.long_form import Tree, as_list, as_mapping
 from outlast._internal.deployment.compose.purpose import SERVER, Classified, classify
-from outlast._internal.deployment.compose.variables import real_passwords
+from outlast._internal.deployment.compose.variables import read_env_file, real_passwords
 from outlast._internal.deployment.discovery.compose import with_implied_build
 from outlast._internal.deployment.formats.addresses import ADDRESS, DOCKER_DNS
 from outlast._internal.deployment.formats.units import split
@@ -27,6 +27,7 @@ from outlast._internal.deployment.loose.addressed_project import (
     is_for_one_machine,
     prepare_machines,
     prepare_servers,
+    require_network_failover,
     server_options,
 )
 from outlast._internal.deployment.loose.files import TRANSLATE, LooseFile
@@ -103,6 +104,8 @@ def _prepare_without_patroni(site: LooseSite, members: Sequence[Classified]) -> 
     for member in members:
         if not servers or not (member.purpose == SERVER or site.of(member.purpose)):
             _note_left_out(site, member)
+        elif member.purpose == "pgpool":
+            require_network_failover(site, member.container, servers)
     for server in servers:
         files = [file for _, file in _files(site, server)]
         version, options = "".join(_versions(server)[:1]), server_options(server)
@@ -157,8 +160,7 @@ def _containers(site: LooseSite) -> Iterator[Container]:
     """
     names: set[str] = set()
     for file in sorted(site.of("compose"), key=lambda file: (len(file.path.parts), len(file.path.name))):
-        _require_inside(site, file, file.path.with_name(".env"))
-        project = load_project([file.source])
+        project = _project(site, file)
         services = as_mapping(project.model.get("services"))
         if project.missing:
             raise project.missing[0].at.error("refers to a file that does not exist")
@@ -173,6 +175,24 @@ def _containers(site: LooseSite) -> Iterator[Container]:
             profiles = set(map(str, as_list(container.service.get("profiles"))))
             if container.copies and (not profiles or active & {"*", *profiles}):
                 yield container
+
+
+def _project(site: LooseSite, file: LooseFile) -> LoadedProject:
+    """Load a Compose file. If it has no .env, a sample of that file supplies the variables without a default."""
+    own = file.path.with_name(".env")
+    _require_inside(site, file, own)
+    samples = [own.with_name(f".env.{ending}") for ending in ("example", "sample", "template", "dist")]
+    sample = None if own.exists() else next(filter(Path.is_file, samples), None)
+    if sample is None:
+        return load_project([file.source])
+    _require_inside(site, file, sample)
+    needed = set(file.find(r"(?<!\$)\$\{?(\w+)\b(?!:?[-+])")) - os.environ.keys()
+    supplied = {name: value for name, value in read_env_file(sample, {}).items() if name in needed}
+    if supplied:
+        site.note(
+            file, "there is no .env", f"the lab takes {', '.join(supplied)} from {sample.name}", decisive=True
+        )
+    return load_project([file.source], supplied)
 
 
 def _with_build(site: LooseSite, file: LooseFile, service: Tree) -> Tree:

@@ -47,8 +47,6 @@ def place_patroni(site: LooseSite) -> None:
             *(list(members(file).values()) for file in site.of("etcd")),
         ]
     for host, address in site.add_other_nodes(first, *listings):
-        if first.variables and _is_for_one_node(first.variables):
-            raise first.variables.refusal(f"{host.name} has no such file", "add the variables of each node")
         nodes.append((host, _copy(first, host.name, address)))
         if _has_own_role(first.patroni):
             site.note(
@@ -146,7 +144,17 @@ def _copy(file: LooseFile, name: str, address: str) -> LooseFile:
     """Return a copy of a node's file and its fragments, adapted to another node. Raises ConfigError."""
     names = dict.fromkeys(_own_names(file), address)
     first, *fragments = (_with_identity(part, name, names) for part in (file, *file.fragments))
-    return replace(first, fragments=tuple(fragments))
+    variables = file.variables
+    if variables and _is_for_one_node(variables):
+        variables = _variables_for(variables, name, names)
+    return replace(first, fragments=tuple(fragments), variables=variables)
+
+
+def _variables_for(setter: LooseFile, name: str, names: dict[str, str]) -> LooseFile:
+    """Return a copy of a node's unit or environment file, with the name and addresses of another node."""
+    text = re.sub(r"""(\bPATRONI_NAME=["']?)[^\s"']*""", rf"\g<1>{name}", setter.file.text)
+    text = re.sub(r"\bPATRONI_\w+_(LISTEN|ADDRESS|SELF_ADDR)=\S+", lambda own: swapped(own[0], names), text)
+    return setter.rewritten(text)
 
 
 def _with_identity(file: LooseFile, name: str, names: dict[str, str]) -> LooseFile:

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import re
+from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 from shlex import join
 
+from outlast._internal.deployment.formats.addresses import ADDRESS
 from outlast._internal.deployment.formats.conf import parse_conf, with_assignment
 from outlast._internal.deployment.hosts import FIRST_BOOT, StackHost
 from outlast._internal.deployment.loose.files import LooseFile
 from outlast._internal.deployment.loose.proxies import backends
 from outlast._internal.deployment.loose.site import OPEN_RULES, LooseSite, remote, swapped
+from outlast._internal.deployment.loose.stores import hosts_in
+from outlast._internal.deployment.model.parameter_types import parameter_types
 from outlast._internal.deployment.releases import version_in
 from outlast._internal.deployment.services import start_by_hand, start_mode
 
@@ -20,10 +24,7 @@ def place_repmgr(site: LooseSite) -> None:
     files = sorted(site.of("repmgr"), key=_node_id)
     first = files[0]
     nodes = [
-        (
-            site.add_node(file, remote([file.repmgr.login["host"]]), file.settings.get("node_name", "db1")),
-            file,
-        )
+        (site.add_node(file, _own_names(site, file), file.settings.get("node_name", "db1")), file)
         for file in files
     ]
     for number, (host, address) in enumerate(
@@ -53,6 +54,19 @@ def place_repmgr(site: LooseSite) -> None:
         site.run(host, "repmgrd", file, path)
 
 
+def _own_names(site: LooseSite, file: LooseFile) -> list[str]:
+    """Return the name or address of a repmgr node's host. Its container's fixed address overrides conninfo."""
+    stated = file.repmgr.login["host"]
+    owners = [server for server in site.servers if file in server.files]
+    if len(owners) == 1 and ADDRESS.fullmatch(stated) and stated not in owners[0].hosts:
+        # An address in another subnet may be that of the machine, which forwards a port.
+        subnet = IPv4Network(f"{stated}/24", strict=False)
+        for address in filter(ADDRESS.fullmatch, sorted(owners[0].hosts)):
+            if IPv4Address(address) in subnet:
+                return [address]
+    return remote([stated])
+
+
 def _node_id(file: LooseFile) -> int:
     return file.repmgr.number("node_id")
 
@@ -71,6 +85,7 @@ def place_backends(site: LooseSite) -> None:
     if not file.pgpool.backends:
         raise file.refusal("this file names no backend")
     placed: set[tuple[str, int]] = set()
+    servers = []
     for backend in file.pgpool.backends:
         if backend.has_known_port and (backend.host, backend.port) in placed:
             continue  # the review rule pgpool-same-backend reports the duplicate
@@ -82,13 +97,18 @@ def place_backends(site: LooseSite) -> None:
                 f"{key} names the host of another backend; the lab needs one host for each node"
             )
         host = site.add_node(file, names, "db1")
-        _ServerSetup(site, host, file, backend["backend_data_directory"].text, str(backend.port)).place()
+        servers.append(
+            _ServerSetup(site, host, file, backend["backend_data_directory"].text, str(backend.port))
+        )
+    for server in servers:
+        server.place()
 
 
 def _version(site: LooseSite) -> str:
     """Return the major version of PostgreSQL that a path or an image in the user's files mentions.
 
-    If there is none, return the newest version in /usr/lib/postgresql, or "15" if none is installed there.
+    If there is none, return the newest version in /usr/lib/postgresql, or "15" if none is installed there. Return
+    an older one if only that knows all the parameters.
     """
     paths = [
         path
@@ -97,7 +117,14 @@ def _version(site: LooseSite) -> str:
     ]
     installed = sorted(path.parts[4] for path in Path("/usr/lib/postgresql").glob("??/bin/postgres"))
     stated = [*map(version_in, paths), *(server.version for server in site.servers)]
-    return next(filter(None, stated), ["15", *installed][-1])
+    if version := next(filter(None, stated), ""):
+        return version
+    newest, types = int(["15", *installed][-1]), parameter_types()
+    names = types.keys() & {name for file in site.of("postgresql") for name in file.settings}
+    for major in range(newest, 11, -1):
+        if all(any(form.applies_to(major) for form in types[name]) for name in names):
+            return str(major)
+    return str(newest)
 
 
 class _ServerSetup:
@@ -167,12 +194,23 @@ class _ServerSetup:
             self.host.supply(path, text)
             self.site.note(self.file, f"there is no {Path(path).name}", f"the lab supplies {what}")
 
-    def _configure(self) -> None:
+    def _main_file(self) -> LooseFile | None:
+        """Return the host's postgresql.conf. If it borrows another node's, the copy listens on its own address."""
         site, host = self.site, self.host
-        main = site.pick(
-            host,
-            [file for file in site.of("postgresql") if re.search(r"postgresql(?!\.auto)", file.path.name)],
-        )
+        files = [file for file in site.of("postgresql") if re.search(r"postgresql(?!\.auto)", file.path.name)]
+        main, server = site.pick(host, files), site.server_of(host)
+        if main is None or host in site.owners(main) or (server and main in server.files):
+            return main
+        listen = main.settings.get("listen_addresses", "")
+        named = {name: node for name in hosts_in(listen) if (node := site.find(name)) and node in site.nodes}
+        if not named or any(node is host or site.pick(node, files) is not main for node in named.values()):
+            return main
+        site.note(main, f"{host.name} has no such file", "the lab copies this one, with that host's address")
+        own = swapped(listen, dict.fromkeys(named, host.address))
+        return main.rewritten(with_assignment(main.file.text, "listen_addresses", own))
+
+    def _configure(self) -> None:
+        site, host, main = self.site, self.host, self._main_file()
         hba = f"{self.directory}/pg_hba.conf"
         if main:
             site.put(host, f"{self.directory}/postgresql.conf", main)

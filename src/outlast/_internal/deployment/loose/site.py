@@ -389,7 +389,8 @@ class LooseSite:
         """
         name = name or program
         units = [unit for unit in self.of("unit") if unit.service.program == program]
-        units = [unit for unit in units if file and unit is file.variables] or units
+        if file and file.variables and file.variables.kind == "unit":
+            units = [file.variables for unit in units if unit.path == file.variables.path] or units
         if unit := file if file and file.kind == "unit" else self.pick(host, units, file):
             name = name if self.owners(unit) and name in unit.path.stem else unit.service.unit.name
             self.put(host, f"/etc/systemd/system/{name}.service", unit)

@@ -124,7 +124,7 @@ def _fetch_option() -> click.Option:
             context.call_on_close(partial(os.environ.update, {FETCH_VARIABLE: before}))
         os.environ[FETCH_VARIABLE] = "yes" if value else "no"
 
-    about = "Download a missing version of PostgreSQL or Patroni without asking, or never download it."
+    about = "Download a missing program or version without asking, or never download it."
     return click.Option(["--fetch/--no-fetch"], default=None, callback=take, expose_value=False, help=about)
 
 

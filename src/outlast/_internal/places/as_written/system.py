@@ -23,9 +23,10 @@ from outlast._internal.base.extras import missing
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.deployment.hosts import HostFile, Stack
+from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.services import services_of
 from outlast._internal.deployment.stack.facts import logins, sync_of, version_of
-from outlast._internal.deployment.stack.passwords import fill_passwords
+from outlast._internal.deployment.stack.passwords import RANDOM_PASSWORD, fill_passwords, password_of
 from outlast._internal.drill.workloads.config import CLIENT_HOST
 from outlast._internal.lab.clusters import lifecycle
 from outlast._internal.lab.clusters.lookup import lab_folder, write_spec
@@ -65,7 +66,6 @@ from outlast._internal.places.as_written.running.baseline import (
 )
 from outlast._internal.places.as_written.running.cluster import StackCluster, SwitchableStack
 from outlast._internal.places.as_written.sandbox import hosts, roots
-from outlast._internal.places.as_written.sandbox.patroni_files import require_debian_tools
 from outlast._internal.places.as_written.scenarios.failures import StackFailures
 from outlast._internal.places.as_written.section import (
     OWN_BUILDS,
@@ -77,14 +77,17 @@ from outlast._internal.places.as_written.section import (
 )
 from outlast._internal.places.as_written.software import programs
 from outlast._internal.places.as_written.software.choice import LabPrograms, provide_patroni
+from outlast._internal.places.as_written.software.lacking import provide_lacking, require_programs
 from outlast._internal.places.as_written.software.patroni_changes import is_usable
 from outlast._internal.places.as_written.software.postgres_features import provide_features, require_features
 from outlast._internal.places.as_written.software.upgrade import patroni_upgrade
 from outlast._internal.places.as_written.startup.installation import Installation
 from outlast._internal.places.as_written.startup.obstacles import (
     require_backends,
+    require_client_rule,
     require_current_repmgr,
     require_dcs,
+    require_reachable_nodes,
 )
 from outlast._internal.places.as_written.startup.rehearsal import Rehearsal
 from outlast._internal.postgres.builds.clients import lab_build
@@ -185,8 +188,7 @@ class AsWrittenSystem(System[StackCluster]):
             )
         stack = stack_of(spec)
         try:
-            programs.require_programs(stack, spec.bin)
-            require_debian_tools(stack)
+            require_programs(spec, stack)
             require_features(stack, postgres := self.postgres(spec))
             LabPrograms(spec, stack, postgres).by_host()
         except UnavailableError as error:
@@ -224,9 +226,11 @@ class AsWrittenSystem(System[StackCluster]):
         stack = stack_of(spec)
         require_current_repmgr(stack)
         require_dcs(stack)
+        require_reachable_nodes(stack)
+        require_client_rule(stack, spec.user, spec.database)
         require_backends(stack, facts_of(spec)["entry"])
-        programs.require_programs(stack, spec.bin)
         spec = with_extensions(spec, places := check_data(spec))
+        await provide_lacking(spec, stack, progress)
         if not self.needs_own_build(spec):
             await provide_postgres(spec, progress)
         supplied = {Path(path).stem for host in stack.hosts for path in host.matching("*.control")}
@@ -240,7 +244,7 @@ class AsWrittenSystem(System[StackCluster]):
         if (stated := version_of(stack)) in (None, spec.version):
             return spec
         chosen = LabDifference(
-            file="--set version",
+            file="--set version" if spec.version else stack.origin,
             yours=f"PostgreSQL {stated}",
             lab=f"the lab runs {spec.version or 'a newer version, because that one is not supported'}",
             decisive=spec.version is None,
@@ -470,6 +474,10 @@ def _supply_passwords(lab: Lab, spec: ClusterSpec, stack: Stack) -> credentials.
         )
     listed = entry.pooler_passwords(stack)
     known = {name: password for name, password in (*listed.items(), *logins(stack).values()) if password}
+    is_repmgrs = any(node.login["user"] == spec.user for node in Deployment.of(stack).repmgr_nodes)
+    # A new password for the clients would lock repmgr out.
+    if is_repmgrs and (password := password_of(stack, spec.user)) != RANDOM_PASSWORD:
+        known[spec.user] = password
     credentials.choose(lab.folder, known)
     made = credentials.generate(lab.folder, (*known, spec.user))
     for pooler, path in list(files_lacking_workload(spec, stack)):

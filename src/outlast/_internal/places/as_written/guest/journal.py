@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import csv
 import glob
 import os
 import re
@@ -93,6 +94,15 @@ async def serve_syslog() -> None:
         log(*((log_name(tagged[1]), tagged[2]) if tagged else ("syslog", message)))
 
 
+def plain_log(text: str) -> str:
+    """Return the records of PostgreSQL's csvlog in the form of its plain log."""
+    try:
+        records = [fields for fields in csv.reader(text.splitlines(keepends=True)) if len(fields) > 13]
+    except csv.Error:
+        return text
+    return "\n".join(f"{fields[0]} [{fields[3]}] {fields[11]}:  {fields[13]}" for fields in records)
+
+
 async def follow_files(patterns: Sequence[str]) -> None:
     """Watch the files that match the glob `patterns`, and log the lines that are added to them from now on."""
 
@@ -108,7 +118,8 @@ async def follow_files(patterns: Sequence[str]) -> None:
                 if size != (start := read.get(path, 0)):
                     with path.open("rb") as file:
                         file.seek(start if start < size else 0)
-                        log(
-                            log_name(path.stem, path.parent.name), file.read(1 << 20).decode(errors="replace")
-                        )
+                        text = file.read(1 << 20).decode(errors="replace")
+                        if path.suffix == ".csv":
+                            text = plain_log(text)
+                        log(log_name(path.stem, path.parent.name), text)
                         read[path] = file.tell()

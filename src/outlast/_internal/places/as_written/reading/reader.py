@@ -83,7 +83,8 @@ def read_stack(
         patch: The diffs to apply, by file.
         cluster: The name of the cluster. It is needed only if the files describe several.
     """
-    chosen = find_clusters(paths).chosen(cluster)
+    found = find_clusters(paths)
+    chosen = found.chosen(cluster)
     with patched(patch or {}).active():
         stack = chosen.read()
     if stack.unreadable:
@@ -91,6 +92,12 @@ def read_stack(
         raise ConfigError(f"cannot read the file: {reason}", file=file, hint="repair it, or move it away")
     if stack.is_by_host:
         read_saved_differences(stack)
+    for stray in found.strays.files if len(found.clusters) == 1 else ():
+        if stray.kind in ("postgresql", "pg_hba") and chosen.loose and not chosen.loose.has(stray.kind):
+            lab = "the lab leaves it out; if the nodes use it, put it beside their files"
+            stack.differ(
+                stray.path, "no node seems to use this file", lab, decisive=not chosen.loose.has("patroni")
+            )
     leave_out_side_services(stack)
     mark_unread_files(stack)
     observed.withhold_programs(stack)

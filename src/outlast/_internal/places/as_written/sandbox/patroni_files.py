@@ -5,10 +5,8 @@ These are the user's files in directories that must start empty, and other units
 
 from __future__ import annotations
 
-import re
 from typing import Final
 
-from outlast._internal.base.errors import UnavailableError
 from outlast._internal.deployment.formats.units import STOPPED
 from outlast._internal.deployment.hosts import DATA_FILES, LIVE_SETTINGS, Stack, StackHost
 from outlast._internal.deployment.model.patroni import local_config
@@ -16,7 +14,6 @@ from outlast._internal.deployment.model.servers import CONFIG_FILES
 from outlast._internal.deployment.services import HostService, list_units, running, services_of
 from outlast._internal.deployment.stack.facts import host_facts, included_directories
 from outlast._internal.places.as_written.production.settings import script_code
-from outlast._internal.places.as_written.software.programs import locate
 
 _CREATED: Final = (
     "postgresql.base.conf",
@@ -26,7 +23,6 @@ _CREATED: Final = (
     "start.conf",
     "environment",
 )
-_DEBIAN_TOOLS: Final = re.compile(r"\bpg_(?:create|drop|ctl)cluster\b")
 
 
 def hold_back(stack: Stack) -> None:
@@ -75,17 +71,3 @@ def _set_configuration_aside(host: StackHost, directory: str) -> None:
     for name in _CREATED:
         if file := host.files.pop(f"{directory}/{name}", None):
             host.files[f"{CONFIG_FILES}/{name}"] = file
-
-
-def require_debian_tools(stack: Stack) -> None:
-    """Raise UnavailableError if the services need Debian's cluster commands, and this machine lacks them."""
-    for host in stack.hosts:
-        scripts = [
-            file.text for file in host.files.values() if file.origin and file.is_read and file.is_executable
-        ]
-        commands = [" ".join(service.argv) for service in services_of(host)]
-        for name in _DEBIAN_TOOLS.findall("\n".join([*scripts, *commands])):
-            if locate(name) is None and not host.matching(f"*bin/{name}"):
-                raise UnavailableError(
-                    f"this machine lacks {name}, which {host.name} runs; run: outlast install postgresql-common"
-                )

@@ -23,6 +23,7 @@ from outlast._internal.deployment.stack.facts import (
 from outlast._internal.lab.hosts.certificates import Authority
 from outlast._internal.places.as_written.guest.init import SETTINGS, InitSettings
 from outlast._internal.places.as_written.guest.processes import SSH_USER
+from outlast._internal.places.as_written.production.settings import server_settings
 from outlast._internal.places.as_written.software.programs import locate
 
 _LINKS: Final = {**{name: f"usr/{name}" for name in ("bin", "sbin", "lib", "lib64")}, "var/run": "../run"}
@@ -130,6 +131,11 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
         [*_DIRECTORIES, *homes.values()],
         ["/var/log/*.log", "/var/log/*/*.log", f"{data}/*log/*.log"],
     )
+    if any(
+        "csvlog" in at.text and "stderr" not in at.text
+        for at in server_settings(stack, "log_destination", host)
+    ):
+        logs += ["/var/log/*/*.csv", f"{data}/*log/*.csv"]
     for key, path in _STATED_PATH.findall(text):
         is_directory = (
             bool(re.search(r"(?i)(dir|directory|directories|chroot)$", key)) and "data" not in key.lower()

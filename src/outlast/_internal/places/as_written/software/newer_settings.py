@@ -11,6 +11,7 @@ from string import digits
 from typing import Final, NamedTuple
 
 from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.formats.conf import INCLUDES, lines_with_includes
 from outlast._internal.deployment.formats.conf_units import as_boolean, as_number
@@ -90,20 +91,29 @@ def leave_out_newer_settings(service: HostService, program: Path, label: str) ->
 def leave_out_old_pgpool_settings(service: HostService, label: str) -> Iterator[LabDifference]:
     """Remove the settings of Pgpool-II 4.1 and older that later versions reject or ignore, and yield each.
 
-    A watchdog in the old form is kept, because the cluster would be another one without it.
+    Raises ConfigError for a watchdog in the old form, because the cluster would be another one without it.
     """
     settings = service.settings()
-    if "backend_clustering_mode" in settings or service.config not in service.host.files:
+    if service.config not in service.host.files:
         return
+    if "wd_port" in settings and as_boolean(settings.get("use_watchdog", "off")):
+        raise ConfigError(
+            f"the watchdog has the form of Pgpool-II 4.1 and older (wd_port), which the lab's {label} rejects",
+            file=service.host.source(service.config).file,
+            hint="in a copy, list every member as hostnameN, wd_portN and pgpool_portN, and remove wd_port",
+        )
+    # A file that also has a setting of 4.2 may be for that version, which would then reject it in production too.
+    is_mixed = "backend_clustering_mode" in settings and "pgpool" not in service.host.versions
     is_outdated = {
-        "wd_port": not as_boolean(settings.get("use_watchdog", "off")),
+        "wd_port": True,
         "relcache_query_target": settings.get("relcache_query_target") == "master",
         "replication_mode": as_boolean(settings.get("replication_mode", "off")),
         "master_slave_mode": not as_boolean(settings.get("master_slave_mode", "on")),
     }
     for key in list(_conf_keys(service)):
-        if is_outdated.get(key.name) and key.name in settings:
-            yield replace(_leave_out(service, key, label), decisive=key.name.endswith("_mode"))
+        is_mode = key.name.endswith("_mode")
+        if is_outdated.get(key.name) and key.name in settings and not (is_mixed and is_mode):
+            yield replace(_leave_out(service, key, label), decisive=is_mixed or is_mode)
 
 
 def leave_out_foreign_parameters(stack: Stack, major: int) -> Iterator[LabDifference]:

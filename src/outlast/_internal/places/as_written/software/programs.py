@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cache
 from importlib.util import find_spec
@@ -20,27 +20,16 @@ from outlast._internal.base.errors import UnavailableError
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
 from outlast._internal.deployment.model.keepalived import keepalived_of
-from outlast._internal.deployment.services import HostService, running, services_of
+from outlast._internal.deployment.services import running, services_of
 from outlast._internal.deployment.stack.facts import statements
 from outlast._internal.lab.hosts.state import cache_folder
 from outlast._internal.places.as_written.guest import client, commands
 from outlast._internal.places.as_written.production.entry import uses_tls
-from outlast._internal.places.as_written.production.settings import script_code, server_settings
+from outlast._internal.places.as_written.production.settings import server_settings
 from outlast._internal.places.as_written.software.patroni_builds import PatroniBuild
 from outlast._internal.places.as_written.software.postgres_features import lacking_features
 from outlast._internal.postgres.builds.install import CONTRIB, PostgresInstall, find, installed
 
-_PACKAGES: Final = {"ip": "iproute2", "sshd": "openssh", "killall": "psmisc", "repmgrd": "repmgr"}
-_DAEMONS: Final = (
-    "haproxy",
-    "pgbouncer",
-    "pgpool",
-    "keepalived",
-    "vip-manager",
-    "consul",
-    "etcd",
-    "zookeeper",
-)
 _BIN_DIRECTORY: Final = re.compile(
     r"""(/usr/(?:lib/postgresql/|pgsql-)\d+/bin)|bin_?dir['"]?\s*[:=]\s*['"]?(/[\w./-]+)"""
 )
@@ -188,39 +177,6 @@ def _preloaded(stack: Stack) -> dict[str, FileSetting]:
             if name not in given and re.fullmatch(r"[\w.-]+", name):
                 libraries[name] = setting
     return libraries
-
-
-def require_programs(stack: Stack, given: Collection[str] = ()) -> None:
-    """Raise UnavailableError, with install commands, if this machine lacks a program that the user's files need.
-
-    The programs in `given` are not checked.
-    """
-    text = "\n".join(map(script_code, stack.hosts))
-    needed = {
-        "ip",
-        *(service.program for service in running(stack, *_DAEMONS) if not _brings_program(service)),
-    }
-    needed |= {
-        *re.findall(r"\b(arping|ping|killall|rsync) -", text),
-        *(["sshd"] if re.search(r"\b(ssh|scp) ", text) else []),
-    }
-    needed |= (
-        {"ping", "arping"}
-        if any(service.settings().get("delegate_ip") for service in running(stack, "pgpool"))
-        else set()
-    )
-    missing = sorted(name for name in needed if name not in given and locate(name) is None)
-    steps = [f"outlast install {_PACKAGES.get(name, name)}" for name in missing]
-    if missing:
-        raise UnavailableError(f"this machine lacks {', '.join(missing)}; run: {'; '.join(steps)}")
-
-
-def _brings_program(service: HostService) -> bool:
-    """Return whether the user's files include a service's program, and not only a script that starts it."""
-    own = service.host.files.get("".join(service.argv[:1]))
-    return bool(
-        service.host.matching(f"*bin/{service.program}") or (own and own.content.startswith(b"\x7fELF"))
-    )
 
 
 def visible_paths(builds: HostPrograms) -> list[str]:

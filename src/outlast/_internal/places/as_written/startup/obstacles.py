@@ -4,15 +4,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from shlex import quote
 
 from psycopg.conninfo import conninfo_to_dict
 
 from outlast._internal.base.errors import ConfigError
-from outlast._internal.deployment.formats.addresses import machine_of
+from outlast._internal.deployment.formats.addresses import is_address, machine_of
+from outlast._internal.deployment.formats.hba import PASSWORD_METHODS, REPLICATION, embedded_rules, include_of
 from outlast._internal.deployment.formats.host_names import addresses_by_name
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
-from outlast._internal.deployment.services import HostService, services_of
+from outlast._internal.deployment.model.patroni import local_config
+from outlast._internal.deployment.model.repmgr import RepmgrNode
+from outlast._internal.deployment.services import HostService, running, services_of
 from outlast._internal.places.as_written.production.entry import listeners_of, virtual_addresses
 from outlast._internal.places.as_written.startup.file_checks import may_change_before_start
 
@@ -26,6 +30,32 @@ def require_current_repmgr(stack: Stack) -> None:
                 file=node.settings.root.file,
                 hint="add --review-only, or convert a copy as in the chapter on upgrading in repmgr's manual",
             )
+
+
+def require_reachable_nodes(stack: Stack) -> None:
+    """Raise ConfigError if a node advertises an address or a port at which the others cannot reach it."""
+    for service in running(stack, "repmgrd"):
+        name = RepmgrNode.as_run(service).login["host"]
+        if is_address(name) and _reaches_nothing(stack, service, [name]):
+            raise ConfigError(
+                f"conninfo names {name}, but {service.host.name} has the address {service.host.address}",
+                file=service.host.source(service.config).file,
+                hint="correct one of them; repmgr cannot register a node that it cannot reach",
+            )
+    nodes = running(stack, "patroni")
+    if len(nodes) < 2 or may_change_before_start(nodes[0]):
+        return
+    first, settings = nodes[0].host, local_config(nodes[0]).settings
+    advertised = settings["postgresql.connect_address"]
+    port, own = (at.text.rpartition(":")[2] for at in (advertised, settings["postgresql.listen"]))
+    is_proxied = any(str(listener.port) == port for listener in listeners_of(stack))
+    if port.isdecimal() and own.isdecimal() and port != own and not is_proxied:
+        raise ConfigError(
+            f"{first.name} advertises port {port} but listens on {own}, so no standby can clone it",
+            file=advertised.file or first.source(nodes[0].config).file,
+            line=advertised.line,
+            hint=f"use {own} in postgresql.connect_address. If your machines forward that port, do so in a copy",
+        )
 
 
 def require_dcs(stack: Stack) -> None:
@@ -70,19 +100,58 @@ def require_backends(stack: Stack, entry: str) -> None:
     if all(_reaches_nothing(stack, proxy.service, [name for name, _ in proxy.targets]) for proxy in proxies):
         service, names = proxies[0].service, dict.fromkeys(name for name, _ in proxies[0].targets)
         raise ConfigError(
-            f"{service.program} sends the clients to {', '.join(names)}, but the files put no host there",
+            f"{service.program} sends the clients to {', '.join(names)}, but the files put no server there",
             file=service.host.source(service.config).file,
             hint="correct that, or give your nodes' names and addresses in a file named hosts, as in /etc/hosts",
         )
 
 
+def require_client_rule(stack: Stack, user: str, database: str) -> None:
+    """Raise ConfigError if no pg_hba rule of the first node can admit the clients, directly or through a proxy."""
+    first, proxies = (
+        running(stack, "patroni", "postgres")[0],
+        [listener.service for listener in listeners_of(stack)],
+    )
+    # A pooler may log in as another role, and a local proxy may use the loopback address.
+    is_indirect = any(proxy.program == "pgbouncer" or proxy.host is first.host for proxy in proxies)
+    scripts = [file.text for file in first.host.files.values() if file.origin and file.text.startswith("#!")]
+    if is_indirect or stack.observed or any("hba" in script for script in scripts):
+        return
+    deployment = Deployment.of(stack)
+    server = deployment.plain_servers.get(first.host.name) or next(iter(deployment.patroni.nodes), None)
+    lines = server.hba if server else ()
+    if not lines or any(include_of(line.text) or not line.text for line in lines):
+        return
+    rules = [rule for line in lines for rule in embedded_rules(line.text) if not rule.is_local]
+    rules = [rule for rule in rules if rule.method != "reject" and rule.databases != [REPLICATION]]
+    if any(rule.covers_login(database, user) is not False for rule in rules):
+        return
+    hint = "add a rule for your application's hosts"
+    if usable := next((rule for rule in rules if rule.method in PASSWORD_METHODS), None):
+        login = {"user": usable.users[0], "database": usable.databases[0]}
+        options = [f"--set {key}={quote(name)}" for key, name in login.items() if name != "all"]
+        hint += f", or use a login that has one: {' '.join(options)}"
+    raise ConfigError(
+        f"no pg_hba rule admits {user} to {database} from another host", file=lines[0].file, hint=hint
+    )
+
+
 def _reaches_nothing(stack: Stack, service: HostService, names: Sequence[str]) -> bool:
-    """Return whether it is certain that none of the hosts in a service's file is in the lab."""
+    """Return whether it is certain that nothing can serve a service at any of the hosts in its file."""
     is_literal = all(re.fullmatch(r"[\w.-]+", name) for name in names)
     if not names or not is_literal or may_change_before_start(service):
         return False
     own_names = addresses_by_name(service.host.text("/etc/hosts"))
     addresses = {own_names.get(name) or stack.address_of(name) for name in (*names, *map(str.lower, names))}
-    present = {str(own.ip) for host in stack.hosts for own in host.addresses} | set(virtual_addresses(stack))
-    is_local = "localhost" in map(machine_of, addresses) and len(services_of(service.host)) > 1
+    serving = [host for host in stack.hosts if any(_may_serve(other, service) for other in services_of(host))]
+    present = {str(own.ip) for host in serving for own in host.addresses} | set(virtual_addresses(stack))
+    is_local = "localhost" in map(machine_of, addresses) and service.host in serving
     return not is_local and not addresses & present
+
+
+def _may_serve(other: HostService, client: HostService) -> bool:
+    """Return whether a service may be the one that another connects to."""
+    if other.program == client.program == "patroni":
+        return may_change_before_start(other)  # its script may start a DCS too
+    is_same = other.host is client.host and other.unit.name == client.unit.name
+    return not is_same and other.unit.name != "ssh"

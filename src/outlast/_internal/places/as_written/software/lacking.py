@@ -1,0 +1,106 @@
+"""Finds everything that the user's files need and this machine lacks, and fetches it if the user agrees."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from typing import Final
+
+from outlast._internal.base import extras
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.services import HostService, running, services_of
+from outlast._internal.places.as_written.production.settings import script_code
+from outlast._internal.places.as_written.software.packages import install_program
+from outlast._internal.places.as_written.software.programs import layers, locate, postgres_for
+from outlast._internal.postgres.builds.fetch import fetch
+from outlast._internal.postgres.builds.fetch_consent import may_fetch
+from outlast._internal.postgres.builds.install import installed
+
+_PACKAGES: Final = {"ip": "iproute2", "sshd": "openssh", "killall": "psmisc"}
+_DAEMONS: Final = (
+    "haproxy",
+    "pgbouncer",
+    "pgpool",
+    "keepalived",
+    "vip-manager",
+    "consul",
+    "etcd",
+    "zookeeper",
+)
+
+
+async def provide_lacking(spec: ClusterSpec, stack: Stack, progress: Callable[[str], None]) -> None:
+    """Fetch the programs that this machine lacks. Raises UnavailableError if that fails or is not allowed."""
+    lacking = lacking_programs(spec, stack)
+    if lacking and await may_fetch(
+        f"This machine lacks {', '.join(lacking)}. Fetch that into Outlast's cache?"
+    ):
+        for program in lacking:
+            name, _, version = program.partition(" ")
+            await (fetch(version, progress) if version else install_program(name, progress))
+    require_programs(spec, stack)
+
+
+def require_programs(spec: ClusterSpec, stack: Stack) -> None:
+    """Raise UnavailableError, with one command that installs them all, if this machine lacks programs."""
+    if not (lacking := lacking_programs(spec, stack)):
+        return
+    steps = [f"outlast install {program}" for program in lacking]
+    if {"consul", f"postgresql {spec.version}"} & set(lacking) and (extra := extras.missing("fetch")):
+        steps.insert(0, str(extra.hint))
+    hint = "to fetch programs when a run needs them, add --fetch"
+    if running(stack, "repmgrd") and "repmgr" not in lacking and "postgres" not in spec.bin:
+        try:
+            postgres_for(stack, spec.version)
+        except UnavailableError as error:
+            hint += f". Also, {error.message}"
+    raise UnavailableError(f"this machine lacks {', '.join(lacking)}; run: {' && '.join(steps)}", hint=hint)
+
+
+def lacking_programs(spec: ClusterSpec, stack: Stack) -> list[str]:
+    """Return the arguments of ``outlast install`` for each program that is needed and missing."""
+    lacking = {_PACKAGES.get(name, name) for name in _needed(stack) - spec.bin.keys() if not locate(name)}
+    if not all(map(locate, debian_tools(stack))):
+        lacking.add("postgresql-common")
+    if "postgres" in spec.bin:
+        return sorted(lacking)
+    if running(stack, "repmgrd"):
+        if not any(any(layer.glob("lib/postgresql/*/bin/repmgrd")) for layer in layers()):
+            lacking.add("repmgr")
+    elif spec.version and all(build.major != spec.version for build in installed()):
+        lacking.add(f"postgresql {spec.version}")
+    return sorted(lacking)
+
+
+def debian_tools(stack: Stack) -> set[str]:
+    """Return the cluster commands of Debian that the services run and the user's files do not include."""
+    tools = set()
+    for host in stack.hosts:
+        scripts = [
+            file.text for file in host.files.values() if file.origin and file.is_read and file.is_executable
+        ]
+        commands = [" ".join(service.argv) for service in services_of(host)]
+        names = re.findall(r"\bpg_(?:create|drop|ctl)cluster\b", "\n".join([*scripts, *commands]))
+        tools |= {name for name in names if not host.matching(f"*bin/{name}")}
+    return tools
+
+
+def _needed(stack: Stack) -> set[str]:
+    text = "\n".join(map(script_code, stack.hosts))
+    needed = {service.program for service in running(stack, *_DAEMONS) if not _brings_program(service)}
+    needed |= {"ip", *re.findall(r"\b(arping|ping|killall|rsync) -", text)}
+    if re.search(r"\b(ssh|scp) ", text):
+        needed.add("sshd")
+    if any(service.settings().get("delegate_ip") for service in running(stack, "pgpool")):
+        needed |= {"ping", "arping"}
+    return needed
+
+
+def _brings_program(service: HostService) -> bool:
+    """Return whether the user's files include a service's program, and not only a script that starts it."""
+    own = service.host.files.get("".join(service.argv[:1]))
+    return bool(
+        service.host.matching(f"*bin/{service.program}") or (own and own.content.startswith(b"\x7fELF"))
+    )
