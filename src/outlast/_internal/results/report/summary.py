@@ -337,6 +337,8 @@ def _split_brain(run: RunReport, check: CheckResult | None) -> Statement:
         detail = split_brain_clause(check.anomalies, _details(check))
         if _details(check).get(CONCURRENT, both is not None):
             detail = f"{joined(both.nodes) if both else 'two nodes'} accepted writes at the same time"
+        if check.verdict is Verdict.FAIL and limit and lasted_s <= limit:
+            detail = check.summary  # the duration is not why the check failed
         return Statement(
             label, seconds_beside(lasted_s, limit) if lasted_s else "yes", detail, stated, check.verdict
         )
