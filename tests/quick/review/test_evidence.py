@@ -1,15 +1,20 @@
 """The review reports only what the files determine and a service reads, the likeliest cluster first."""
 
+import re
 from pathlib import Path
 
 import pytest
 from program import outlast_in_process
+from rich.console import Console
 from sound_clusters import CLOUDNATIVE, PATRONI, PGPOOL, REPMGR
 from sound_files import write
 
+from outlast._internal.assess.compose.early_refusal import seems_isolable
+from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.formats.unknown import UnknownValue, UnknownValueError
 from outlast._internal.deployment.stack.clusters import find_clusters
+from outlast._internal.results.report.review import print_review
 from outlast._internal.review.files import review_clusters, review_files
 from outlast._internal.review.next_steps import choice_of_cluster, nothing_to_review
 
@@ -153,3 +158,101 @@ def test_a_hint_names_only_the_hosts_of_the_cluster(groups, hosts):
 def test_a_warning_gives_way_to_evidence_against_it(rule, files, evidence):
     assert rule in dict(reviewed(files))
     assert rule not in dict(reviewed(evidence))
+
+
+def repmgr_node(number, host):
+    return (
+        f"node_id={number}\nnode_name=db{number}\nconninfo='host={host} user=repmgr'\ndata_directory='/d'\n"
+    )
+
+
+def cluster_sizes():
+    return [len(cluster.members) for cluster in find_clusters(["."]).whole]
+
+
+def test_a_template_beside_a_real_file_is_not_a_node():
+    found = reviewed(
+        {"db1.conf": repmgr_node(1, "db1"), "template_db.conf": repmgr_node("[number]", "[host]")}
+    )
+    assert {rule for rule, file in found if file == "template_db.conf"} == {"not-reviewed"}
+    assert cluster_sizes() == [1]
+
+
+def test_words_that_a_script_replaces_are_not_values():
+    files = {"first.conf": repmgr_node(1, "MYIP"), "next.conf": repmgr_node("SEQ", "MYIP")}
+    assert ("repmgr-invalid-value", "next.conf") in reviewed(files)
+    found = reviewed({"install.sh": 'F=/etc/repmgr.conf\nsed -i "s|MYIP|$1|;s|SEQ|$2|" "$F"\n'})
+    assert not {rule for rule, _ in found} & {"repmgr-invalid-value", "repmgr-shared-address"}
+    assert cluster_sizes() == [2]
+    with pytest.raises(ConfigError, match="placeholder MYIP"):
+        find_clusters(["."]).chosen(None).read()
+
+
+def test_a_rule_that_a_script_appends_is_not_missing():
+    missing = {("hba-replication", "pg_hba.conf"), ("hba-no-clients", "pg_hba.conf")}
+    assert missing <= reviewed({"repmgr.conf": repmgr_node(1, "db1"), "pg_hba.conf": "local all all peer\n"})
+    script = 'F=/d/pg_hba.conf\necho "host all,replication all $NET md5" >> $F\n'
+    assert not missing & reviewed({"install.sh": script})
+
+
+def test_a_sample_on_loopback_comes_last():
+    write(Path(), {"a.yml": NODE.replace("shop", "demo").replace("10.0.0.", "127.0.0."), "b.yml": NODE})
+    assert [cluster.name for cluster in find_clusters(["."]).whole] == ["shop", "demo"]
+
+
+def test_a_copy_of_one_node_is_folded_and_its_container_takes_no_unit():
+    project = "services:\n  db:\n    image: patroni\n    volumes: [./patroni.yml:/patroni.yml]\n"
+    unit = "[Service]\nExecStart=/usr/bin/patroni /etc/patroni.yml\nRestart=no\n"
+    files = {f"db{n}.yml": PATRONI.replace("@", n) for n in "12"}
+    files |= {"pg/patroni.yml": NODE, "pg/compose.yml": project, "patroni.service": unit}
+    assert {("unit-no-restart", "patroni.service"), ("not-reviewed", "pg/patroni.yml")} <= reviewed(files)
+    assert cluster_sizes() == [2]
+
+
+@pytest.mark.parametrize(("target", "sizes"), [("/etc/node.yml", []), ("/run/postgres.yml", [1])])
+def test_spilo_reads_only_a_file_in_place_of_its_own(target, sizes):
+    project = f"services:\n  db:\n    image: zalando/spilo-16\n    volumes: [./conf/node.yml:{target}]\n"
+    write(Path(), {"compose.yml": project, "conf/node.yml": NODE})
+    assert cluster_sizes() == sizes
+
+
+@pytest.mark.parametrize(
+    ("tag", "flag", "is_off"), [("v3.5.9", "", True), ("v3.5.9", "--enable-v2", False), ("v3.3.9", "", False)]
+)
+def test_the_tag_of_etcds_image_shows_whether_v2_is_off(tag, flag, is_off):
+    project = (
+        "services:\n  db:\n    image: patroni\n    volumes: [./node.yml:/node.yml]\n"
+        f"  dcs:\n    image: coreos/etcd:{tag}\n    command: etcd --initial-cluster a=http://dcs:2380 {flag}\n"
+    )
+    found = reviewed({"compose.yml": project, "node.yml": NODE.replace("etcd3:", "etcd:")})
+    assert (("dcs-v2", "node.yml") in found) == is_off
+
+
+@pytest.mark.parametrize(
+    ("host", "is_wrong"), [("10.0.0.8", True), ("10.0.0.9", False), ("192.0.2.9", False)]
+)
+def test_an_endpoint_beside_the_only_etcd_is_meant_for_it(host, is_wrong):
+    etcd = "ETCD_NAME=a\nETCD_INITIAL_CLUSTER=a=http://10.0.0.9:2380\nETCD_LISTEN_CLIENT_URLS=http://10.0.0.9:2379\n"
+    found = reviewed({"etcd.env": etcd, "db1.yml": re.sub("hosts: .*", f"host: {host}:2379", NODE)})
+    assert (("etcd-listen", "etcd.env") in found) == is_wrong
+
+
+def test_the_headline_counts_the_warnings_that_are_printed():
+    write(Path(), {name: text.replace("failsafe_mode: true", "") for name, text in TWO_CLUSTERS.items()})
+    console = Console(record=True)
+    print_review(console, review_clusters(["."]))
+    headline, *lines = console.export_text().splitlines()
+    assert f" {sum(line.startswith('warning ') for line in lines)} warning" in headline
+
+
+@pytest.mark.parametrize(("command", "is_offered"), [('sh -c "sleep 9d"', False), ("repmgrd", True)])
+def test_a_project_that_only_sleeps_is_not_offered_for_a_copy(command, is_offered):
+    write(Path(), {"compose.yml": f"services:\n  db:\n    image: debian\n    command: {command}\n"})
+    assert seems_isolable(["compose.yml"]) == is_offered
+
+
+def test_a_patch_that_was_consulted_counts_as_read():
+    overlay = "resources: [db.yaml]\npatches:\n- path: more.yaml\n  target: {kind: Cluster}\n"
+    patch = "- {op: replace, path: /spec/instances, value: 5}\n"
+    write(Path(), {"db.yaml": CLOUDNATIVE, "kustomization.yaml": overlay, "more.yaml": patch})
+    assert {record.file: record.state for record in review_clusters(["."]).files}["more.yaml"] == "read"

@@ -8,11 +8,12 @@ from dataclasses import replace
 from typing import Final
 
 from outlast._internal.base.config.formats.templates import ANY_PLACEHOLDER
+from outlast._internal.deployment.discovery.markers import BRACKETED
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
 from outlast._internal.deployment.formats.unknown import as_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 
-_PLACEHOLDER: Final = re.compile(rf"{ANY_PLACEHOLDER.pattern}|<[\w .-]+>|\{{[\w.-]+\}}|\b__\w+__\b")
+_PLACEHOLDER: Final = re.compile(rf"{ANY_PLACEHOLDER.pattern}|{BRACKETED.pattern}|\{{[\w.-]+\}}|\b__\w+__\b")
 _FREE_TEXT: Final = re.compile(r"command|cmd|callbacks|pre_promote|conninfo|(?i:password)$|authkey|pg_hba")
 """Matches the keys whose text still means something if a part of it looks like a variable."""
 
@@ -23,18 +24,30 @@ def with_unknown_values(deployment: Deployment) -> Deployment:
     # The cluster's layout follows from the text as it is written: `$HOST:5432` still names a port.
     copy.resolve_layout()
     for settings in set(_settings_in(copy)):
-        unknown = {key: as_unknown(at) for key, at in settings.entries.items() if _is_open(at)}
+        unknown = {
+            key: as_unknown(at)
+            for key, at in settings.entries.items()
+            if _is_open(at) or _is_substituted(at.key, at.value, copy)
+        }
         settings.entries = settings.entries | unknown
     for node in copy.nodes:
-        if not node.name or _PLACEHOLDER.search(node.name):
+        if not node.name or _PLACEHOLDER.search(node.name) or _is_substituted("name", node.name, copy):
             node.name = as_unknown(node.parameters.root).value
     return copy
 
 
 def may_be_scripted(setting: FileSetting, deployment: Deployment) -> bool:
-    """Return whether a setting is missing from its file, but a script, a command or a variable may supply it."""
+    """Return whether a script, a command or a variable may supply a missing setting, or fills in its value."""
+    if setting:
+        return _is_substituted(setting.key, setting.value, deployment)
     is_conf = setting.kind in ("postgresql", "repmgr", "pgpool")
-    return is_conf and not setting and setting.key in deployment.scripted_settings
+    return is_conf and setting.key in deployment.scripted_settings
+
+
+def _is_substituted(key: str, value: object, deployment: Deployment) -> bool:
+    if not isinstance(value, str) or _FREE_TEXT.search(key):
+        return False
+    return any(word in value for word in deployment.substituted_words)
 
 
 def _settings_in(deployment: Deployment) -> Iterator[FileSettings]:

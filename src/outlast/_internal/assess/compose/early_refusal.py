@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
@@ -14,6 +15,7 @@ from outlast._internal.deployment.compose.long_form import as_mapping
 from outlast._internal.deployment.compose.purpose import SERVER, classify
 
 _CONFINEMENT_KEYS: Final = ("privileged", "network_mode", "pid", "devices", "cap_add", "security_opt")
+_WAITS: Final = re.compile(r"""(\S*sh -c )?["']?(sleep \w+|tail -[fF] /dev/null)["']?""")
 
 
 def unsupported_manager() -> UnavailableError:
@@ -34,12 +36,14 @@ def require_manager(files: Sequence[str]) -> None:
 
 
 def seems_isolable(files: Sequence[str]) -> bool:
-    """Return whether a project lacks the usual obstacles to isolating a copy. Raises ConfigError.
+    """Return whether a project starts something, and lacks the usual obstacles to isolating a copy. Raises ConfigError.
 
     This only selects hints. Whether a copy may start is decided from Compose's own reading of the files.
     """
     project = load_project([Source.read(file) for file in files])
     containers = _containers(project)
+    if all(map(_only_waits, containers)):
+        return False
     model = {
         "services": {
             container.name: _stated(container.service, _CONFINEMENT_KEYS) for container in containers
@@ -50,7 +54,7 @@ def seems_isolable(files: Sequence[str]) -> bool:
         },
     }
     try:
-        return bool(containers) and not project.missing and not any(refused_keys(model, allow_network=False))
+        return not project.missing and not any(refused_keys(model, allow_network=False))
     except (AttributeError, TypeError):  # a value has a form that Compose rejects
         return False
 
@@ -58,6 +62,11 @@ def seems_isolable(files: Sequence[str]) -> bool:
 def _containers(project: LoadedProject) -> list[Container]:
     services = as_mapping(project.model.get("services"))
     return [Container(name, service, project) for name, service in services.items() if service]
+
+
+def _only_waits(container: Container) -> bool:
+    command = " ".join(part.text.strip() for part in container.command)
+    return _WAITS.fullmatch(command) is not None
 
 
 def _stated(entry: Mapping[str, Any], keys: Sequence[str]) -> dict[str, Any]:

@@ -184,7 +184,9 @@ def _mentions(file: FoundFile, cluster: LooseCluster) -> tuple[int, ...]:
     scope = _scope_of(cluster)
     hosts = {host for member in cluster.members for host in member.hosts}
     subnets = {word.rpartition(".")[0] for word in file.words} - {""}
+    is_in_containers = all(member.project for member in cluster.members)
     return (
+        not (file.kind == "unit" and is_in_containers),
         _scope_in_path(file, cluster),
         scope in file.words
         or any(member.file.listed.name.lower() in file.words for member in cluster.members),

@@ -11,7 +11,12 @@ from typing import TYPE_CHECKING, Final
 
 from outlast._internal.deployment.discovery.attaching import attach_files, near_owners
 from outlast._internal.deployment.discovery.companions import CompanionFinder
-from outlast._internal.deployment.discovery.file_names import kind_by_name, rendered_paths, without_numbers
+from outlast._internal.deployment.discovery.file_names import (
+    kind_by_name,
+    rendered_paths,
+    without_numbers,
+    words_in,
+)
 from outlast._internal.deployment.discovery.files import (
     ENCRYPTED,
     LINKED_DIRECTORY,
@@ -23,6 +28,7 @@ from outlast._internal.deployment.discovery.fragments import find_fragmented
 from outlast._internal.deployment.discovery.grouping import group_members, is_among
 from outlast._internal.deployment.discovery.kinds import MANAGER_KINDS, top_keys
 from outlast._internal.deployment.discovery.loose_cluster import LooseCluster, closest_clusters
+from outlast._internal.deployment.discovery.markers import with_markers
 from outlast._internal.deployment.discovery.members import ClusterMember, read_member
 from outlast._internal.deployment.discovery.serving import (
     backend_hosts,
@@ -91,15 +97,24 @@ def find_loose_clusters(listing: FileListing) -> tuple[list[LooseCluster], Loose
 
 
 def _unread(files: Sequence[FoundFile], projects: Projects) -> dict[str, str]:
-    """Return the files that containers are given but none reads, each with the reason, unless the user named them."""
+    """Return the files that no program reads, each with the reason, unless the user named them."""
     services = [service for project in projects.values() for service in project]
     reasons = {path: reason for service in reversed(services) for path, reason in service.unread.items()}
+    reasons |= dict.fromkeys(_blank_forms(files), "it is a template for the files beside it")
     unread = {}
     for file in files:
         reason = reasons.get(file.listed.absolute_path)
         if reason and file.listed.root and not any(service.reads(file) for service in services):
             unread[file.path] = reason
     return unread
+
+
+def _blank_forms(files: Sequence[FoundFile]) -> list[str]:
+    """Return the absolute path of each file such as ``template-node.conf`` that lies beside a node's real file."""
+    managers = list(filter(_is_manager, files))
+    forms = {file for file in managers if words_in([file.listed.name]) & {"template", "tmpl", "skeleton"}}
+    filled = {(file.kind, file.listed.parts[:-1]) for file in managers if file not in forms}
+    return [file.listed.absolute_path for file in forms if (file.kind, file.listed.parts[:-1]) in filled]
 
 
 def _with_fragments(
@@ -209,7 +224,7 @@ def _group(
 
     A Pgpool-II in front of nodes that Patroni or repmgr manages is only a proxy, so its file joins their cluster.
     """
-    members, backends = list(_members(managers, projects)), backend_hosts(usable)
+    members, backends = with_markers(list(_members(managers, projects)), usable), backend_hosts(usable)
     nodes = [member for member in members if member.file.kind != "pgpool"]
     clusters = [LooseCluster(group) for group in group_members(nodes, backends)]
     alone = []

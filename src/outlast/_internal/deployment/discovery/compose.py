@@ -117,7 +117,7 @@ def _service(file: FoundFile, member: Classified, managers: Sequence[FoundFile])
         if given.target in targets and given.origin and not given.is_inline
     ]
     sources = [os.path.abspath(path) for path in (*mounts, *copies, *configs)]
-    unread = _hidden_copies(container)
+    unread = _hidden_copies(container) | _ignored_by_spilo(container, managers)
     runs = [
         manager
         for manager in managers
@@ -166,6 +166,15 @@ def _hidden_copies(container: Container) -> dict[str, str]:
         if not is_covered or any(_covers(source, path) for source in mounted):
             hidden.pop(path, None)
     return {path: f"the service {container.name} replaces its copy at {at}" for path, at in hidden.items()}
+
+
+def _ignored_by_spilo(container: Container, managers: Sequence[FoundFile]) -> dict[str, str]:
+    """Return the files of Patroni that a stock Spilo is given, other than in place of its own postgres.yml."""
+    if container.build or container.command or "spilo" not in container.image:
+        return {}
+    given = {os.path.abspath(file.origin) for file in container.files if file.name != "postgres.yml"}
+    paths = given & {manager.listed.absolute_path for manager in managers}
+    return dict.fromkeys(paths, "Spilo writes its own file; put these settings in SPILO_CONFIGURATION")
 
 
 def _replaced_by_image(file: FoundFile, member: Classified, managers: Sequence[FoundFile]) -> dict[str, str]:

@@ -39,6 +39,10 @@ _CHANGES_CLUSTER: Final = re.compile(
     rf"|(\bsed +-i|\btee\b|>).{{0,300}}{_MANAGED}[\w/.-]*\.(ya?ml|conf|cfg|ini|json|service)"
 )
 """Matches the commands with which a setup script changes a cluster beyond what its configuration files show."""
+_EDITS_BY_VARIABLE: Final = re.compile(
+    r"""(?m)(\bsed +-i.{0,300} |>> *|\btee +-a +)"?\$\{?(?!\w*(?i:log))\w+\}?["' ]*$"""
+)
+"""Matches a command that edits the file whose path is in a variable, unless that is a log."""
 _SCRIPT_KEYWORDS: Final = (
     *(
         b"patroni",
@@ -202,7 +206,7 @@ def _recognised(listed: ListedFile) -> FoundFile | None:
         return None
     file = _decoded(listed, content)
     if is_script or content.startswith(b"#!"):
-        file.kind = "setup" if not file.problem and _CHANGES_CLUSTER.search(file.code) else ""
+        file.kind = "setup" if not file.problem and _changes_cluster(file) else ""
         return file if file.kind or "PATRONI_" in file.code else None
     kind = kind_of("/".join(listed.parts), file.code)
     if not listed.root or file_names.is_configuration_name(listed.name) or _is_saved_as_text(file, kind):
@@ -211,6 +215,12 @@ def _recognised(listed: ListedFile) -> FoundFile | None:
     if file.problem == TOO_LARGE and not file.kind and file.code.strip():
         return None
     return file if file.kind or file.problem or file.is_blank or "PATRONI_" in file.code else None
+
+
+def _changes_cluster(script: FoundFile) -> bool:
+    if _CHANGES_CLUSTER.search(script.code):
+        return True
+    return bool(_EDITS_BY_VARIABLE.search(script.code)) and any(map(file_names.kind_by_name, script.words))
 
 
 def _is_saved_as_text(file: FoundFile, kind: str) -> bool:

@@ -17,6 +17,7 @@ from outlast._internal.deployment.formats.settings import FileSetting
 
 _ASSIGNED: Final = re.compile(r"\b(?:pgpool_params_|pgpool_|postgresql_|repmgr_)?(\w+)(?: *=| +to\b|: +\S)")
 """Matches ``name = value``, ``SET name TO value``, and the variables by which images set a name."""
+_HBA_RULE: Final = re.compile(r"\bhost(ssl)?([ \t]+\S+){3,4}[ \t]+(trust|md5|password|scram-sha-256|cert)\b")
 
 
 @dataclass(eq=False)
@@ -73,9 +74,14 @@ class LooseCluster:
         return by_file
 
     def scripted_settings(self) -> set[str]:
-        """Return the names that a script, a command or a variable may set outside the configuration files."""
+        """Return the names that a script, a command or a variable may set outside the configuration files.
+
+        They include ``pg_hba.conf`` if a script has rules for that file.
+        """
         scripts = [file.code for file in self.files if file.kind in ("setup", "compose")]
-        return set(_ASSIGNED.findall("\n".join(scripts).lower()))
+        code = "\n".join(scripts).lower()
+        names = set(_ASSIGNED.findall(code))
+        return names | {"pg_hba.conf"} if _HBA_RULE.search(code) else names
 
     def certain_files(self) -> set[str]:
         """Return the real paths of the files that certainly belong to this cluster.

@@ -54,6 +54,7 @@ class ClusterMember:
         service: The member's name in that project.
         variables: The container's environment variables whose values the project sets, except for secrets.
         is_partial: Whether the file neither names its node nor says how the node finds the others.
+        marker: The placeholder that the file has instead of the node's address, or "".
     """
 
     file: FoundFile
@@ -72,6 +73,7 @@ class ClusterMember:
     service: str = ""
     variables: Mapping[str, FileSetting] = field(default_factory=dict)
     is_partial: bool = False
+    marker: str = ""
 
     @property
     def directory(self) -> tuple[str, ...]:

@@ -37,7 +37,7 @@ _PGPOOL_TOKEN: Final = re.compile(
     r"|[-+]?[0-9]*\.[0-9]*(?:[Ee][-+]?[0-9]+)?|[-+]?(?:0x[0-9a-fA-F]+|[0-9]+)[a-zA-Z]*|[^ \t\r]"
 )
 _ESCAPE: Final = re.compile(r"''|\\([0-7]{1,3}|.)")
-_PLACEHOLDER: Final = re.compile(r"[$<{]|@\w+@|__\w+__|%\w{2,}%")
+_PLACEHOLDER: Final = re.compile(r"[$<{]|@\w+@|__\w+__|%\w{2,}%|(^|= *)\[[A-Za-z][\w-]{2,}\]")
 _CONTROLS: Final = {"b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t"}
 AUTO_CONF: Final = "postgresql.auto.conf"
 

@@ -90,8 +90,8 @@ def read_statements(source: Source) -> dict[str, FileSetting]:
     return {name: setting for name, setting in from_variables.items() if setting.value} | flags
 
 
-def read_compose_file(source: Source) -> Iterator[FileSettings]:
-    """Yield the options of each service that runs etcd. Raises ConfigError.
+def read_compose_file(source: Source) -> Iterator[tuple[FileSettings, str]]:
+    """Yield the options and the ``_stock_version`` of each service that runs etcd. Raises ConfigError.
 
     All options are marked as uncertain, because an image's entry point, an override file or ``env_file`` may
     change them.
@@ -106,7 +106,18 @@ def read_compose_file(source: Source) -> Iterator[FileSettings]:
                 for setting in (*_container_variables(service), *_container_flags(service, lines))
             }
             if options.keys() & TYPICAL_OPTIONS:
-                yield FileSettings(replace(definition, path=(), value=None, is_certain=False), options)
+                yield (
+                    FileSettings(replace(definition, path=(), value=None, is_certain=False), options),
+                    _stock_version(service),
+                )
+
+
+def _stock_version(service: FileSettings) -> str:
+    """Return the version in the tag of etcd's image, or "" if the service may get options from elsewhere."""
+    tag = re.search(r"etcd:v?(\d\.\d+(\.\d+)?)", service["image"].text)
+    is_altered = any(service[key] for key in ("build", "env_file", "extends"))
+    has_script = ".sh" in service["entrypoint"].text + service["command"].text
+    return tag[1] if tag and not is_altered and not has_script else ""
 
 
 def _container_variables(service: FileSettings) -> Iterator[FileSetting]:

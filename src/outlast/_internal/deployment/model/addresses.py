@@ -9,6 +9,7 @@ from functools import cached_property, lru_cache
 from ipaddress import ip_address
 from typing import Final
 
+from outlast._internal.deployment.discovery.markers import BRACKETED
 from outlast._internal.deployment.formats.addresses import host_and_port, in_other_domains
 
 _NAME: Final = re.compile(r"(?![x\d]+(\.[x\d]+){3}$)[a-z0-9][\w.-]*")
@@ -56,11 +57,13 @@ class AddressBook:
         stated: The entries of the user's ``hosts`` file. Each name or address maps to all addresses of its host.
         hosts: Maps each name or address of a host to the name that the host has in the deployment.
         named: The hosts or endpoints by which the files refer to the cluster's members.
+        markers: The words that a script replaces with real values.
     """
 
     stated: Mapping[str, Sequence[str]]
     hosts: Mapping[str, str]
     named: Collection[str] = ()
+    markers: Collection[str] = ()
 
     @cached_property
     def _full_names(self) -> dict[str, list[str]]:
@@ -79,6 +82,8 @@ class AddressBook:
 
         A name keeps its domain only if the domain is needed to distinguish it from another host.
         """
+        if BRACKETED.match(endpoint) or any(word in endpoint for word in self.markers):
+            return ""
         written = _host_of(endpoint)
         host = _normalised(written)
         if host and written in self.stated:

@@ -76,6 +76,7 @@ class Deployment:
             fill it. It is set only if the files are not arranged by host.
         container_systems: What manages PostgreSQL in a Compose project's containers, even without a file.
         scripted_settings: The names that a script, a command or a variable may set outside the files.
+        substituted_words: The words, such as ``HOST``, that a script replaces in the files.
         neighbours: The other clusters in the user's files. Only a review fills this in.
         operated: The cluster, if a Kubernetes operator's manifests define it. Such a deployment has no hosts.
     """
@@ -92,6 +93,7 @@ class Deployment:
     empty_haproxy_files: Sequence[str] = ()
     container_systems: Collection[str] = ()
     scripted_settings: Collection[str] = ()
+    substituted_words: Collection[str] = ()
     neighbours: Sequence[NeighbourCluster] = ()
     operated: OperatedCluster | None = None
 
@@ -196,7 +198,7 @@ class Deployment:
             if stack.is_by_host:
                 stated |= dict.fromkeys(names, own)
         stated |= {name: [address] for name, address in stack.stated_names.items()}
-        return AddressBook(stated, hosts, list(self._named_members()))
+        return AddressBook(stated, hosts, list(self._named_members()), self.substituted_words)
 
     def _named_members(self) -> Iterator[str]:
         """Yield the hosts of the servers, of the DCS and of Pgpool-II's watchdog, as the files spell them."""

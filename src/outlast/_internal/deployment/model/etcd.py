@@ -53,7 +53,7 @@ class EtcdMember:
         options: The options in effect. ``options.root.is_certain`` is False if there may be further options.
         shadowed: The environment variables whose option is also given as a flag.
         is_gateway: Whether the process runs as ``etcd gateway`` or ``etcd grpc-proxy``.
-        version: The version of etcd on the member's host, or "".
+        version: The version of etcd on the member's host or in its image, or "".
         failure: The error from parsing the configuration file, or None.
         is_refused: Whether etcd is certain to reject the file too. It is meaningful only if ``failure`` is set.
     """
@@ -150,7 +150,7 @@ def members_in(source: Source) -> list[EtcdMember]:
     if not any(line.startswith("services:") for line in source.text.split("\n")):
         return [member_in(source)]
     try:
-        return [EtcdMember(options) for options in read_compose_file(source)]
+        return [EtcdMember(options, version=version) for options, version in read_compose_file(source)]
     except ConfigError:  # This is not reported, because Compose accepts tags that plain YAML lacks.
         return []
 

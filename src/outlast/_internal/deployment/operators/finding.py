@@ -195,6 +195,7 @@ def _with_overlays(resources: Sequence[ManifestResource], graph: OverlayGraph) -
             graph.changes_of(resource),
             graph.deploying(resource.file),
             is_fragment=graph.is_patch(resource.file) or not _is_complete(resource),
+            patch_files=graph.patches_for(resource.file),
             is_left_out=graph.is_left_out(resource.file),
         )
         for resource in resources

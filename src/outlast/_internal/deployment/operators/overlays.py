@@ -111,6 +111,13 @@ class OverlayGraph:
         """Return the files of the overlays that deploy a file, directly or through others."""
         return frozenset(overlay.file for overlay in self._above(file))
 
+    def patches_for(self, file: str) -> frozenset[str]:
+        """Return the patch files of the overlays that deploy a file."""
+        paths: list[Path] = []
+        for overlay in self._above(file):
+            paths += [Path(overlay.file).parent / name for name in patch_files(overlay.section)]
+        return frozenset(map(os.path.normpath, filter(os.path.isfile, paths)))
+
     def changes_of(self, resource: ManifestResource) -> list[ResourceChange]:
         """Return what the overlays may change in a resource."""
         above = self._above(resource.file)

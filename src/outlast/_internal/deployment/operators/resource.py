@@ -58,6 +58,7 @@ class ResourceValues:
 
     Attributes:
         overlays: The Kustomize, Flux and Argo CD files that deploy the resource.
+        patch_files: The patches of those overlays.
         is_fragment: Whether this is only a part of a resource, such as a patch.
         is_left_out: Whether the kustomization in the same directory omits the file, and no other
             kustomization lists it.
@@ -68,6 +69,7 @@ class ResourceValues:
     overlays: frozenset[str] = field(default_factory=frozenset)
     is_fragment: bool = False
     is_left_out: bool = False
+    patch_files: frozenset[str] = frozenset()
 
     def place(self, *path: str | int) -> FileSetting:
         """Return a setting as it is written, whether or not that is its final value."""

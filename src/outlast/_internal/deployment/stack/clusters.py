@@ -10,9 +10,11 @@ from shlex import join, quote
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.discovery.clusters import find_loose_clusters
+from outlast._internal.deployment.discovery.file_names import is_for_trying_out
 from outlast._internal.deployment.discovery.files import FoundFile
 from outlast._internal.deployment.discovery.grouping import Group
 from outlast._internal.deployment.discovery.loose_cluster import LooseCluster
+from outlast._internal.deployment.discovery.members import ClusterMember
 from outlast._internal.deployment.discovery.naming import cluster_names
 from outlast._internal.deployment.discovery.walk import FileListing, list_files
 from outlast._internal.deployment.hosts import Stack
@@ -37,6 +39,7 @@ class UserCluster:
         loose: The cluster's files if they are not arranged by host, or None for a directory of hosts.
         groups: One list of members for each cluster in the same directory of hosts, including this cluster.
         added: The files that the user passed for this cluster in addition to its directory of hosts.
+        is_copy: Whether this is only another file for one node of a larger cluster.
     """
 
     origin: str
@@ -45,6 +48,7 @@ class UserCluster:
     loose: LooseCluster | None = None
     groups: Sequence[Group] = ()
     added: list[FoundFile] = field(default_factory=list)
+    is_copy: bool = False
 
     @property
     def scope(self) -> str:
@@ -58,7 +62,9 @@ class UserCluster:
 
     @property
     def is_fragment(self) -> bool:
-        """Whether a search found only parts of a node's settings, and nothing that starts them."""
+        """Whether a search found only a copy of a node, or parts of its settings and nothing that starts them."""
+        if self.is_copy:
+            return True
         return bool(self.loose) and all(
             member.is_partial and member.file.listed.root and not member.project for member in self.members
         )
@@ -76,6 +82,7 @@ class UserCluster:
     def read(self, *, for_review: bool = False) -> Stack:
         """Return the cluster's hosts and files. `for_review` truncates very large files. Raises ConfigError."""
         if self.loose is not None:
+            _require_addresses(self.members)
             return place_cluster(self.loose, self.origin, for_review=for_review)
         stack = read_directory(self.origin, for_review=for_review)
         if len(self.groups) > 1:
@@ -216,6 +223,31 @@ class UserClusters:
         return clusters[0]
 
 
+def _require_addresses(members: Group) -> None:
+    """Raise ConfigError for a placeholder in place of a node's address, unless a container may fill it in."""
+    for member in members:
+        if member.marker and not member.project:
+            raise ConfigError(
+                f"the node's address is the placeholder {member.marker}; fill it in, or pass the deployed files",
+                file=member.file.path,
+                hint=TRANSLATE,
+            )
+
+
+def _mark_copies(clusters: Sequence[UserCluster]) -> None:
+    """Mark each lone node that a search found, and that a cluster of several nodes has too."""
+
+    def identity(member: ClusterMember) -> tuple[object, ...]:
+        use = member.file.environments, is_for_trying_out(member.file.listed.parts)
+        return member.key, member.name, member.endpoint, member.stores, use
+
+    nodes = {identity(member) for cluster in clusters if cluster.members[1:] for member in cluster.members}
+    for cluster in clusters:
+        if cluster.loose and len(cluster.members) == 1:
+            [member] = cluster.members
+            cluster.is_copy = bool(member.file.listed.root and member.stores) and identity(member) in nodes
+
+
 def find_clusters(arguments: Sequence[str]) -> UserClusters:
     """Return the clusters in the given files and directories. Raises ConfigError."""
     listing = list_files(arguments)
@@ -227,6 +259,7 @@ def find_clusters(arguments: Sequence[str]) -> UserClusters:
         directories.append(Path(os.path.commonpath(homes)))
         origin = arguments[0] if len(loose) == 1 and not clusters else _common_directory(files)
         clusters.append(UserCluster(origin, files.members, loose=files))
+    _mark_copies(clusters)
     members = (cluster.members for cluster in clusters)
     for cluster, name in zip(
         clusters, cluster_names(list(zip(members, directories, strict=True))), strict=True

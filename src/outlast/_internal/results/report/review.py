@@ -27,6 +27,10 @@ def merged(review: Sequence[ReviewItem]) -> dict[ReviewItem, str]:
     return {item: ", ".join(dict.fromkeys(own)) for item, own in places.items()}
 
 
+def _trade_offs(review: Sequence[ReviewItem]) -> dict[ReviewItem, str]:
+    return merged([replace(item, cluster="", correction="") for item in review if item.is_trade_off])
+
+
 def first_place(places: str) -> str:
     """Shorten a list of locations from ``merged``, for example to "a.yml:3 and 2 other places"."""
     first, *others = places.split(", ")
@@ -35,7 +39,8 @@ def first_place(places: str) -> str:
 
 def counted(review: Sequence[ReviewItem], *severities: str) -> str:
     """Return a count such as "1 error and 2 warnings", or "" if there is nothing to count."""
-    numbers = Counter[str](item.severity for item in merged(review))
+    findings = [item for item in review if not item.is_trade_off]
+    numbers = Counter[str](item.severity for item in (*merged(findings), *_trade_offs(review)))
     return joined([plural(numbers[name], name) for name in severities or _STYLES if numbers[name]])
 
 
@@ -70,7 +75,7 @@ def _add_findings(out: Lines, review: Sequence[ReviewItem], said: set[tuple[str,
 
 def _add_trade_offs(out: Lines, review: Sequence[ReviewItem]) -> None:
     """Add one line for each trade-off, however many clusters make it."""
-    trade_offs = merged([replace(item, cluster="", correction="") for item in review if item.is_trade_off])
+    trade_offs = _trade_offs(review)
     if trade_offs:
         out.heading("Trade-offs ('outlast show RULE' explains each)")
     for item, places in trade_offs.items():

@@ -54,7 +54,7 @@ class FileLedger:
         stack, unused = deployment.stack, dict(deployment.stack.unused)
         read = {*self._loose.get(cluster, ()), *(source.file for source in deployment.sources)}
         if deployment.operated:
-            read |= deployment.operated.values.overlays
+            read |= deployment.operated.values.overlays | deployment.operated.values.patch_files
         if stack.is_by_host:
             own = (Path(stack.origin, name) for name in ("hosts", VERSIONS_FILE, FACTS_FILE))
             read.update(map(str, filter(Path.is_file, own)))

@@ -9,6 +9,7 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.discovery.files import FoundFile
 from outlast._internal.deployment.discovery.kinds import PATRONI_FRAGMENT
 from outlast._internal.deployment.discovery.loose_cluster import LooseCluster
+from outlast._internal.deployment.discovery.markers import substituted_words
 from outlast._internal.deployment.formats.host_names import addresses_by_name
 from outlast._internal.deployment.formats.units import Unit
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
@@ -92,6 +93,7 @@ def _with_loose_files(stack: Stack, cluster: LooseCluster) -> Deployment:
         unused_files=unused,
         container_systems=cluster.container_systems,
         scripted_settings=cluster.scripted_settings(),
+        substituted_words=substituted_words(cluster.files),
     )
 
 

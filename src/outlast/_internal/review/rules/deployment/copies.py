@@ -14,8 +14,9 @@ from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _OWN_KEYS: Final = re.compile(
     r"state|(wd_)?priority|.*initial.cluster.*|partner_addrs|primary_(conninfo|slot_name)|synchronous_standby_names"
+    r"|lc_(messages|numeric|time)"
 )
-"""Matches the names of the settings that are expected to differ between hosts."""
+"""Matches the names of the settings that are expected to differ between hosts, or that only format output."""
 _HOSTS_MIN: Final = 3
 _DIFFERENCES_MAX: Final = 20
 """How many of the settings that all other hosts share a file may lack or change, and still count as a copy."""
@@ -25,7 +26,7 @@ _DIFFERENCES_MAX: Final = 20
     name="host-differs",
     title="One host has another value than all the others",
     severity="warning",
-    summary="This line differs from {other}, on which all other hosts agree",
+    summary="{key} differs from {other}, on which all other hosts agree",
     consequence="The cluster can behave differently once this host takes over.",
     correction="Make them agree, unless that is intended.",
     rollout="",
@@ -75,7 +76,8 @@ def _changed_on_one_host(files: Sequence[ComparableFile]) -> Iterator[Problem]:
         for setting in lacking:
             others = [file[setting] for file in files if file is not own]
             if others[0].file and (changed := _counterpart(setting, unique)):
-                words = {"other": f"{others[0].file}:{others[0].line}"}
+                name = own[changed].key or " ".join(filter(None, changed.name))
+                words = {"key": name, "other": f"{others[0].file}:{others[0].line}"}
                 yield Problem(own[changed], words, unless_reported=[own[changed], *others])
 
 

@@ -33,6 +33,11 @@ def _lists(deployment: Deployment) -> Iterator[tuple[Sequence[FileSetting], int 
     yield from ((server.hba, server.version) for server in deployment.loose_servers)
 
 
+def _may_be_extended(lines: Sequence[FileSetting], deployment: Deployment) -> bool:
+    """Return whether some lines come from a pg_hba.conf to which a script may add rules."""
+    return "pg_hba.conf" in deployment.scripted_settings and any(at.kind == "pg_hba" for at in lines)
+
+
 def _may_be_on_loopback(node: DatabaseNode) -> bool:
     """Return whether a node's file puts it on a loopback address, even if a variable may override that."""
     if isinstance(node, PatroniNode) and not node.host:
@@ -51,7 +56,7 @@ def _refused_logins(deployment: Deployment, purpose: str) -> Iterator[Problem]:
     distinct = with_distinct_hba(nodes)
     for client in nodes:
         login = client.logins.get(purpose)
-        if login is None or _may_be_on_loopback(client):
+        if login is None or _may_be_on_loopback(client) or _may_be_extended(client.hba, deployment):
             continue
         words = {
             "node": client.label,
@@ -194,6 +199,8 @@ def check_clients(deployment: Deployment) -> Iterator[Problem]:
     if deployment.configured("pgbouncer"):
         return
     for lines, version in _lists(deployment):
+        if _may_be_extended(lines, deployment):
+            continue
         hba = parse_hba(lines, version)
         remote = (rule for _, rule in hba.rules if rule.method != "reject" and not rule.is_local)
         if lines and hba.is_complete and all(rule.databases == [REPLICATION] for rule in remote):

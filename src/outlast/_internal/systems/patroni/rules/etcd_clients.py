@@ -18,16 +18,26 @@ from outlast._internal.systems.patroni.rules.etcd_members import ETCD_LISTEN, un
 def _connections(deployment: Deployment) -> Iterator[tuple[PatroniNode, DcsEndpoint, list[EtcdMember]]]:
     """Yield each node, each of its etcd endpoints, and the etcd members on that endpoint's host.
 
-    An endpoint is skipped if the reviewed files configure no member on its host.
+    An endpoint is skipped if the reviewed files configure no member on its host. But if etcd has a single member,
+    a node's only endpoint in that subnet must be meant for it.
     """
     machine = deployment.addresses.machine
     on_host: dict[str, list[EtcdMember]] = {}
     for member in deployment.stores.etcd_members:
         if peer_urls := [*member.urls("initial-advertise-peer-urls"), *member.own_peer_urls]:
             on_host.setdefault(machine(peer_urls[0]), []).append(member)
+    is_single = [len(member.peers) for member in deployment.stores.etcd_members] == [1]
+    only_host = next(iter(on_host), "") if is_single else ""
     for node in deployment.patroni.nodes:
-        for endpoint in stated_endpoints(node):
+        endpoints = stated_endpoints(node)
+        for endpoint in endpoints:
             host = machine(endpoint.host)
+            if (
+                len(endpoints) == 1
+                and "." in host
+                and host.rpartition(".")[0] == only_host.rpartition(".")[0]
+            ):
+                host = only_host
             if host and host in on_host and node.local.dcs_kind in ("etcd", "etcd3"):
                 yield node, endpoint, on_host[host]
 
@@ -119,14 +129,17 @@ def check_v2(deployment: Deployment) -> Iterator[Problem]:
     Outlast may turn the API on itself when it builds a lab from the user's files. This rule ignores that, and checks
     only what the user wrote.
     """
-    if any(_lacks_v2(member) for member in deployment.stores.etcd_members):
+    if any(_lacks_v2(member, deployment) for member in deployment.stores.etcd_members):
         for node in deployment.patroni.nodes:
             if node.local.dcs_kind == "etcd":
                 yield Problem(node.local.settings["etcd"])
 
 
-def _lacks_v2(member: EtcdMember) -> bool:
+def _lacks_v2(member: EtcdMember, deployment: Deployment) -> bool:
     switch = member["enable-v2"]
     if switch and switch.file:
         return switch.is_certain and not member.is_on("enable-v2")
-    return member.options.root.is_certain and not (member.version and is_older(member.version, "3.4"))
+    is_stock_container = bool(member.version) and not member.options.host and not member["config-file"]
+    is_overridden = any(name.endswith("v2") for name in deployment.scripted_settings)
+    is_complete = member.options.root.is_certain or (is_stock_container and not is_overridden)
+    return is_complete and not (member.version and is_older(member.version, "3.4"))

@@ -143,7 +143,7 @@ ETCD_LISTEN: Final = ReviewRule(
     severity="error",
     summary="{key} lacks {host}, at which others reach this member",
     consequence="They cannot connect to this member.",
-    correction="Add that address.",
+    correction="Add that address, or correct it in the files that name it.",
     source="etcd's server/embed/etcd.go, configurePeerListeners and configureClientListeners",
     example=_example(
         "ETCD_LISTEN_CLIENT_URLS=http://127.0.0.1:2379", "ETCD_LISTEN_CLIENT_URLS=http://10.0.0.3:2379"

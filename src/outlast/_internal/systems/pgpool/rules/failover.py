@@ -221,10 +221,11 @@ def check_one_manager(deployment: Deployment) -> Iterator[Problem]:
 def check_successor(pgpool: PgpoolInstance) -> Iterator[Problem]:
     """Report a ``failover_command`` whose placeholders do not name the standby to promote.
 
-    A command without any placeholder is exempt, because that script must inspect the cluster itself.
+    A command without any placeholder is exempt, because that script must inspect the cluster itself. So is a
+    pair of servers, which leaves no choice.
     """
     command = pgpool["failover_command"]
-    if "%" in command.text and not re.search("%[Hm]", command.text):
+    if len(pgpool.backends) > 2 and "%" in command.text and not re.search("%[Hm]", command.text):
         yield Problem(command)
 
 
