@@ -150,7 +150,7 @@ def test_the_lowest_repmgr_node_is_the_first_primary(tmp_path: Path) -> None:
     ("text", "reason"),
     [
         (node(), "has the address of db1"),
-        (node(host="<ip>"), "neither a name nor"),
+        (node(host="<ip>"), "the placeholder <ip>"),
         (
             "services:\n  db: {image: postgres, volumes: ['./db1.yml:/etc/patroni.yml']}\n",
             "only if its servers run Patroni",
@@ -348,7 +348,7 @@ def test_what_a_host_cannot_do_for_a_container_is_decisive(
 @pytest.mark.parametrize(
     ("new", "reason"),
     [
-        ("image: ghcr.io/zalando/spilo-16", "no given file configures patroni"),
+        ("image: ghcr.io/zalando/spilo-16", "no configuration of Patroni"),
         ("build: .\n    env_file: ../outside.env", "outside the given directory"),
         ("build: .\n    network_mode: service:app", "an address of its own"),
     ],

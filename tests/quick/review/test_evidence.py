@@ -256,3 +256,8 @@ def test_a_patch_that_was_consulted_counts_as_read():
     patch = "- {op: replace, path: /spec/instances, value: 5}\n"
     write(Path(), {"db.yaml": CLOUDNATIVE, "kustomization.yaml": overlay, "more.yaml": patch})
     assert {record.file: record.state for record in review_clusters(["."]).files}["more.yaml"] == "read"
+
+
+def test_pgbouncers_file_is_not_taken_for_an_inventory():
+    pooler = "[databases]\nshop host=db1\n[pgbouncer]\npool_mode = session\n"
+    assert "Ansible" not in hint_for({"pgbouncer.ini": pooler})

@@ -73,8 +73,6 @@ def instead_of_translating(sources: Sequence[str], is_workable: IsWorkable | Non
             return f"{file} is only translated; {step}"
     for directory in filter(os.path.isdir, sources):
         found = _described([directory], is_workable)[0]
-        if found.kind == "template" and holds_own_files([directory]):
-            continue  # No tool builds a cluster from these files.
         if step := as_deployed_step(found.kind, found.file, is_workable):
             return f"{directory} is only translated; {step}"
     return ""

@@ -258,7 +258,8 @@ def _clashes(first: Group, second: Group) -> list[tuple[ClusterMember, ClusterMe
 
 def _clash(left: ClusterMember, right: ClusterMember) -> bool:
     """Return whether two members could not run in one cluster."""
-    return left.name == right.name or (left.endpoint == right.endpoint and bool(left.hosts & right.hosts))
+    share_host = bool(left.hosts & right.hosts) and not left.marker
+    return left.name == right.name or (left.endpoint == right.endpoint and share_host)
 
 
 def _differ_as_standbys(first: Group, second: Group) -> bool:

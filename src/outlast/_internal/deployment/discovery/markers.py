@@ -21,15 +21,14 @@ def substituted_words(files: Iterable[FoundFile]) -> set[str]:
 
 
 def with_markers(members: Sequence[ClusterMember], files: Sequence[FoundFile]) -> list[ClusterMember]:
-    """Return the members with their ``marker`` set, and without the hosts that are only markers."""
+    """Return the members with their ``marker`` set."""
     substituted = sorted(substituted_words(files), key=lambda word: (-len(word), word))
     marked = []
     for member in members:
         words = [word for word in substituted if word in member.file.code]
         words += BRACKETED.findall(member.file.code if member.file.kind == "repmgr" else member.endpoint)
         markers = [word for word in words if word.lower().strip("[]") in member.hosts]
-        hosts = member.hosts - {word.lower().strip("[]") for word in markers}
         # Pgpool-II's hosts are its backends, which its instances do share.
         is_open = bool(markers) and member.file.kind != "pgpool"
-        marked.append(replace(member, hosts=hosts, marker=markers[0]) if is_open else member)
+        marked.append(replace(member, marker=markers[0]) if is_open else member)
     return marked

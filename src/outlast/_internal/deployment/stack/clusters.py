@@ -224,9 +224,17 @@ class UserClusters:
 
 
 def _require_addresses(members: Group) -> None:
-    """Raise ConfigError for a placeholder in place of a node's address, unless a container may fill it in."""
+    """Raise ConfigError for a placeholder in place of a node's address, unless a container may fill it in.
+
+    A word such as ``NODE1_IP`` that only one node uses can serve as its host's name.
+    """
+    markers = [member.marker for member in members]
     for member in members:
-        if member.marker and not member.project:
+        if (
+            member.marker
+            and not member.project
+            and (markers.count(member.marker) > 1 or not member.marker.isidentifier())
+        ):
             raise ConfigError(
                 f"the node's address is the placeholder {member.marker}; fill it in, or pass the deployed files",
                 file=member.file.path,

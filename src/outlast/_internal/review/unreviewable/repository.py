@@ -139,7 +139,8 @@ class RepositoryFile:
             return "variables"
         if self.configures and (placeholder_in(self.text) or "${" in self.text):
             return "template"
-        return "inventory" if suffix != ".conf" and _INI_GROUP.search(self.text) else ""
+        is_pgbouncer = self.has(r"^\[pgbouncer\]") and self.has(r"^(listen_port|auth_type|pool_mode)[ \t]*=")
+        return "inventory" if suffix != ".conf" and not is_pgbouncer and _INI_GROUP.search(self.text) else ""
 
     def _yaml_role(self) -> str:
         if self.path.name == "Chart.yaml":
