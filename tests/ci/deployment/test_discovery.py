@@ -566,7 +566,7 @@ def test_the_name_of_a_volume_or_a_network_does_not_make_a_manager():
 
 def test_nodes_conflict_in_a_compose_project_that_no_lab_can_run():
     put_nodes("db@.yml", {"name: db3": "name: db2"})
-    service = "  db@:\n    image: ghcr.io/zalando/spilo-16\n    volumes: [./db@.yml:/config/patroni.yml]\n"
+    service = "  db@:\n    image: ghcr.io/zalando/spilo-16\n    volumes: [./db@.yml:/run/postgres.yml]\n"
     put("compose.yml", "services:\n" + "".join(service.replace("@", number) for number in "123"))
     assert "not-placed" in {item.rule for item in review_clusters(["."]).items}
     assert errors() == {("shop", "duplicate-identity", "db3.yml")}

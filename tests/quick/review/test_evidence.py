@@ -261,3 +261,8 @@ def test_a_patch_that_was_consulted_counts_as_read():
 def test_pgbouncers_file_is_not_taken_for_an_inventory():
     pooler = "[databases]\nshop host=db1\n[pgbouncer]\npool_mode = session\n"
     assert "Ansible" not in hint_for({"pgbouncer.ini": pooler})
+
+
+def test_a_file_above_the_nodes_numbered_directories_is_theirs():
+    files = {f"n{n}/repmgr.conf": repmgr_node(n, f"db{n}") for n in "12"}
+    assert ("no-hints", "postgresql.conf") in reviewed(files | {"postgresql.conf": "wal_level = replica\n"})

@@ -67,6 +67,13 @@ _IDLE: Final = runs(
 )
 
 
+def is_stock_spilo(container: Container) -> bool:
+    """Return whether the container is a stock Spilo, which generates its postgres.yml and reads no other file."""
+    is_spilo = any("spilo" in name and STOCK_IMAGE.fullmatch(name) for name in container.repositories)
+    is_replaced = any(file.name in ("postgres.yml", "launch.sh") for file in container.files)
+    return is_spilo and not (container.command or container.build or is_replaced)
+
+
 def purpose_of(container: Container, role: ContainerRole | None, starts: Iterable[str]) -> str:
     """Return ``SERVER``, ``JOB``, ``OTHER`` or the kind of a program, such as ``haproxy``.
 

@@ -17,7 +17,7 @@ from outlast._internal.deployment.compose.compose_files import load_project
 from outlast._internal.deployment.compose.container import Container
 from outlast._internal.deployment.compose.container_files import copied_files
 from outlast._internal.deployment.compose.long_form import Tree, as_list, as_mapping
-from outlast._internal.deployment.compose.purpose import SERVER, STOCK_IMAGE, Classified, classify
+from outlast._internal.deployment.compose.purpose import SERVER, Classified, classify, is_stock_spilo
 from outlast._internal.deployment.compose.variables import Text
 from outlast._internal.deployment.discovery.file_names import without_numbers
 from outlast._internal.deployment.discovery.files import FoundFile
@@ -170,9 +170,7 @@ def _hidden_copies(container: Container) -> dict[str, str]:
 
 def _ignored_by_spilo(container: Container, managers: Sequence[FoundFile]) -> dict[str, str]:
     """Return the files of Patroni that a stock Spilo is given, other than in place of its own postgres.yml."""
-    is_spilo = any("spilo" in name and STOCK_IMAGE.fullmatch(name) for name in container.repositories)
-    is_replaced = any(file.name in ("postgres.yml", "launch.sh") for file in container.files)
-    if container.build or container.command or is_replaced or not is_spilo:
+    if not is_stock_spilo(container):
         return {}
     given = {os.path.abspath(file.origin) for file in container.files}
     paths = given & {manager.listed.absolute_path for manager in managers}

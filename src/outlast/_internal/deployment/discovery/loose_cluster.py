@@ -112,7 +112,10 @@ class LooseCluster:
     @cached_property
     def _words(self) -> set[str]:
         own = (name for member in self.members for name in (member.key.scope, member.name, member.service))
-        return words_in([*own, *(host for member in self.members for host in member.hosts)])
+        # Numbered directories, such as n1/ and n2/, are the nodes' own.
+        homes = {name for member in self.members for name in member.directory[-1:]}
+        numbered = homes if len(homes) > 1 and len(words_in(homes)) == 1 else ()
+        return words_in([*own, *numbered, *(host for member in self.members for host in member.hosts)])
 
     @cached_property
     def directories(self) -> set[tuple[str, ...]]:

@@ -236,9 +236,10 @@ def _require_addresses(members: Group) -> None:
             and (markers.count(member.marker) > 1 or not member.marker.isidentifier())
         ):
             raise ConfigError(
-                f"the node's address is the placeholder {member.marker}; fill it in, or pass the deployed files",
+                f"the node's address is the placeholder {member.marker}",
                 file=member.file.path,
-                hint=TRANSLATE,
+                hint="pass the files as they are on your hosts, or fill in the placeholders in a copy; "
+                "any private addresses will do",
             )
 
 

@@ -20,7 +20,7 @@ from outlast._internal.base.config.importers.importer import ReadsNodes
 from outlast._internal.base.config.importers.registry import IMPORTERS
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.compose.container import Container
-from outlast._internal.deployment.compose.purpose import STOCK_IMAGE
+from outlast._internal.deployment.compose.purpose import is_stock_spilo
 from outlast._internal.deployment.compose.roles import MANAGED, ContainerRole
 from outlast._internal.deployment.compose.shell import embedded, runs
 from outlast._internal.deployment.compose.variables import Text
@@ -178,18 +178,11 @@ def _scope(container: Container) -> Text | None:
 def _configuration(container: Container) -> Source | None:
     if text := container.variable("SPILO_CONFIGURATION", "PATRONI_CONFIGURATION"):
         return replace(embedded(text), text=dedent(embedded(text).text))
-    return None if _writes_own_file(container) else _given_file(container)
+    return None if is_stock_spilo(container) else _given_file(container)
 
 
 def _given_file(container: Container) -> Source | None:
     return container.configuration(lambda source: _SECTION.search(source.text) is not None)
-
-
-def _writes_own_file(container: Container) -> bool:
-    """Return whether the container is a stock Spilo, which generates its postgres.yml and reads no other file."""
-    is_spilo = any("spilo" in name and STOCK_IMAGE.fullmatch(name) for name in container.repositories)
-    is_replaced = any(file.name in ("postgres.yml", "launch.sh") for file in container.files)
-    return is_spilo and not (container.command or container.build or is_replaced)
 
 
 def _check_rendered(draft: Draft, container: Container, source: Source) -> None:
@@ -248,7 +241,7 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode, sou
     Spilo needs no file, because it has its own template.
     """
     is_spilo = "spilo" in container.labels
-    if _writes_own_file(container) and (unread := _given_file(container)):
+    if is_stock_spilo(container) and (unread := _given_file(container)):
         text = (
             "Spilo does not read this file, and neither does the lab; put its settings in SPILO_CONFIGURATION"
         )
