@@ -7,6 +7,7 @@ from tests.quick.translate.test_partial_files import REPMGR_CONF, read
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import described
+from outlast._internal.review.next_steps import naming_next_steps
 from outlast._internal.translate import assessed_cluster
 from outlast._internal.translate.evidence import ImportOptions
 
@@ -20,7 +21,8 @@ def assessed(tmp_path, monkeypatch):
 
     def translate(*files, **options):
         paths = [str(tmp_path / file) for file in files]
-        return assessed_cluster.translated_cluster(paths, (), None, ImportOptions(**options)).spec
+        with naming_next_steps(paths, is_translating=True):
+            return assessed_cluster.translated_cluster(paths, (), None, ImportOptions(**options)).spec
 
     return translate
 

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-from outlast._internal.base.config.formats.base import UnrenderedError
+from outlast._internal.base.config.formats.base import UnrenderedError, UnworkableClusterError
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.discovery.file_names import rendered_paths
 from outlast._internal.deployment.discovery.files import candidate_files
@@ -144,7 +144,8 @@ def _for_other_files(
     if isinstance(error, UnrenderedError) and file in sources:
         return _with_hint(error, _steps(found, is_workable))
     is_main_file = file in sources or any(item.file == Path(file) for item in found)
-    if is_translating and is_main_file and not is_directory and format_of(file):
+    is_understood = isinstance(error, UnworkableClusterError)
+    if is_understood or (is_translating and is_main_file and not is_directory and format_of(file)):
         return _with_hint(
             error,
             f"{error.hint}; or, {_steps(found, is_workable)}" if error.hint else _steps(found, is_workable),

@@ -6,13 +6,12 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from outlast._internal.base.config.cluster import ClusterSpec
-from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.formats.base import Path, UnworkableClusterError
 from outlast._internal.base.config.imported import require_own_manager
 from outlast._internal.base.config.importers.base import At, Source
 from outlast._internal.base.config.importers.importer import Importer
 from outlast._internal.base.config.importers.registry import IMPORTERS
 from outlast._internal.base.config.snapshot import ACTIVE_SNAPSHOT, FileSnapshot
-from outlast._internal.base.errors import ConfigError
 from outlast._internal.postgres.editing.changes import UserFiles
 from outlast._internal.postgres.editing.editor import EDITORS, ConfigEditor
 from outlast._internal.postgres.editing.literals import LiteralEditor
@@ -58,8 +57,8 @@ def translated_cluster(
     with snapshot.active():
         imported = read(options.settings)
         editors = _editors(snapshot, dict.fromkeys(expanded(files)[0], format_) if format_ else {})
-    if imported.start_error:
-        raise imported.start_error
+    if error := imported.start_error:
+        raise UnworkableClusterError(error.reason, file=error.file, line=error.line, hint=error.hint)
     require_own_manager(imported.spec)
     _require_replication(imported)
     require_known_manager(imported, names)
@@ -85,7 +84,7 @@ def _require_replication(imported: Imported) -> None:
     if (caveat := imported.unreplicated) is None:
         return
     count = len(imported.spec.nodes)
-    raise ConfigError(
+    raise UnworkableClusterError(
         f"{caveat.text}, so no assessment can pass",
         file=caveat.at.file if caveat.at else None,
         line=caveat.at.line if caveat.at else None,

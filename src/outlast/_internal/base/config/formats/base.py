@@ -52,6 +52,12 @@ class UnrenderedError(ConfigError):
     has_own_kind = False
 
 
+class UnworkableClusterError(ConfigError):
+    """The files were understood, and describe a cluster that cannot start or cannot fail over."""
+
+    has_own_kind = False
+
+
 class UnknownFormatError(ConfigError):
     """No importer recognises a file."""
 
