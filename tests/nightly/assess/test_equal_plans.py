@@ -26,10 +26,9 @@ def test_the_command_and_the_api_agree(source, monkeypatch):
     if "error" in printed and source not in ALWAYS_PLANNED:
         with pytest.raises(OutlastError) as refusal:
             outlast.assess(source, rto="45s", dry_run=True)
-        assert (refusal.value.message, refusal.value.hint) == (
-            printed["error"]["message"],
-            printed["error"]["hint"],
-        )
+        # The further lines quote a program's log, with its times and process ids.
+        assert refusal.value.message.splitlines()[0] == printed["error"]["message"].splitlines()[0]
+        assert refusal.value.hint == printed["error"]["hint"]
     else:
         plan = outlast.assess(source, rto="45s", dry_run=True)
         assert json.loads(json.dumps(document_of(plan))) == printed

@@ -72,7 +72,7 @@ def test_a_dry_run_names_the_hosts_and_their_programs(monkeypatch):
 
 @pytest.mark.parametrize(("error", "is_offered"), [(UnavailableError, True), (ConfigError, False)])
 def test_a_translation_is_offered_only_if_the_lab_may_be_at_fault(monkeypatch, error, is_offered):
-    async def refuse(_self, _spec):
+    async def refuse(*_):
         raise error("it does not start", hint="repair it")
 
     monkeypatch.setattr(AsWrittenSystem, "check_startable", refuse)

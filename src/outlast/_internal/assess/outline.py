@@ -36,7 +36,6 @@ def outline_of(plan: RunnablePlan) -> AssessmentPlan:
         not_tested=(*plan.refused, *plan.excluded_items(shortening=False), *plan.untestable),
         place=plan.place.title,
         excluded=tuple(plan.excluded_items(shortening=True)),
-        caveat=request.start.download,
         differences=plan.differences,
         warnings=request.warnings,
         obstacles=obstacles_to_pass(plan),

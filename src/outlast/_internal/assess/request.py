@@ -29,12 +29,10 @@ class StartForecast:
     Attributes:
         differences: How this machine's programs differ from those of the user's hosts.
         error: Why the cluster starts only with the review's corrections, or "".
-        download: What a dry run left unchecked because it would have had to fetch a program, or "".
     """
 
     differences: tuple[LabDifference, ...] = ()
     error: str = ""
-    download: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -22,9 +22,7 @@ STACKS = CHECKOUT / "tests/support/stacks"
 
 
 @pytest.fixture
-def rehearse(tmp_path, monkeypatch):
-    monkeypatch.setattr(system, "_REHEARSAL_S", 120)  # so that a busy machine gets as far as an idle one
-
+def rehearse(tmp_path):
     def with_change(source, pattern, old, new):
         root = shutil.copytree(source, tmp_path / "site")
         for script in root.glob("*/etc/first-boot.sh"):  # such a script might complete the other files
@@ -32,7 +30,7 @@ def rehearse(tmp_path, monkeypatch):
         (file,) = root.glob(pattern)
         assert old in file.read_text()
         file.write_text(file.read_text().replace(old, new))
-        asyncio.run(system.AsWrittenSystem().check_startable(load_cluster(root)))
+        asyncio.run(system.AsWrittenSystem().check_startable(load_cluster(root), timeout_s=120))
 
     return with_change
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Callable
 from typing import Final
 
@@ -14,36 +13,34 @@ from outlast._internal.lab.clusters.lifecycle import provide_programs
 from outlast._internal.lab.clusters.lookup import lab_folder
 from outlast._internal.lab.interfaces.builds import build_folders
 from outlast._internal.lab.interfaces.registry import system
-from outlast._internal.postgres.builds.fetch_consent import until_fetch
 
-_DOWNLOAD: Final = (
-    "The run first downloads programs that this machine lacks, so they have not checked your files yet."
-)
+_CHECK_S: Final = 7.0
+"""How long a run's check may take. What it misses, the first lab finds."""
+_DRY_RUN_CHECK_S: Final = 25.0
 
 
 async def forecast_start(
     spec: ClusterSpec, progress: Callable[[str], None], *, dry_run: bool
 ) -> StartForecast:
-    """Provide a cluster's programs, and let them check it. A dry run downloads nothing.
+    """Provide a cluster's programs, and let them check it.
 
     Raises:
         ConfigError, UnavailableError: The cluster is sure not to start, even with the review's corrections.
     """
     build_folders(spec)  # raises for a --bin that does not exist
-    forecast = StartForecast(download=_DOWNLOAD)
+    forecast, timeout_s = StartForecast(), _DRY_RUN_CHECK_S if dry_run else _CHECK_S
     try:
-        with until_fetch() if dry_run else contextlib.nullcontext():
-            prepared = await provide_programs(spec, lab_folder("assess"), progress)
-            forecast = StartForecast(differences=prepared.differences)
-        await system(spec.system).check_startable(spec)
+        prepared = await provide_programs(spec, lab_folder("assess"), progress)
+        forecast = StartForecast(differences=prepared.differences)
+        await system(spec.system).check_startable(spec, timeout_s)
     except ConfigError as error:
-        if not await _starts_once_corrected(spec):
+        if not await _starts_once_corrected(spec, timeout_s):
             raise
         return StartForecast(differences=forecast.differences, error=error.message)
     return forecast
 
 
-async def _starts_once_corrected(spec: ClusterSpec) -> bool:
+async def _starts_once_corrected(spec: ClusterSpec, timeout_s: float) -> bool:
     kind = system(spec.system)
     if not any(item.severity == "error" for item in kind.review_files(spec) or ()):
         return False
@@ -51,7 +48,7 @@ async def _starts_once_corrected(spec: ClusterSpec) -> bool:
         corrected = kind.remedied_spec(spec, CORRECTIONS)
         if corrected is None:
             return False
-        await kind.check_startable(corrected)
+        await kind.check_startable(corrected, timeout_s)
     except (ConfigError, UnavailableError):
         return False
     return True

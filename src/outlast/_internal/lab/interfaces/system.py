@@ -119,11 +119,11 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """Return whether the cluster's server is installed on this machine. If not, ``prepare`` may download it."""
         return True
 
-    async def check_startable(self, spec: ClusterSpec) -> None:
+    async def check_startable(self, spec: ClusterSpec, timeout_s: float) -> None:
         """Raise ConfigError or UnavailableError if the cluster is sure not to start.
 
-        The check takes a few seconds at most, downloads nothing and leaves nothing behind. A missing program is no
-        obstacle if ``prepare`` can fetch it. By default, nothing is checked.
+        The check leaves nothing behind, and ends without an error after about ``timeout_s``.
+        By default, nothing is checked.
         """
         return
 

@@ -92,7 +92,6 @@ from outlast._internal.places.as_written.startup.obstacles import (
 from outlast._internal.places.as_written.startup.rehearsal import Rehearsal
 from outlast._internal.postgres.builds.clients import lab_build
 from outlast._internal.postgres.builds.extensions import require_extensions, with_extensions
-from outlast._internal.postgres.builds.fetch_consent import until_fetch
 from outlast._internal.postgres.builds.install import PostgresInstall
 from outlast._internal.postgres.builds.provisioning import provide_postgres
 from outlast._internal.postgres.datasets.load import check_dataset, load_dataset
@@ -102,8 +101,6 @@ from outlast._internal.postgres.own_data.section import EXTENSIONS
 from outlast._internal.results.history.assessment import FindingKind, UntestedItem
 from outlast._internal.results.history.review import REVIEW_KEY, ReviewItem
 
-_REHEARSAL_S = 7.0
-"""How long ``check_startable`` may try to start a primary, so that a refusal comes within ten seconds."""
 _UNANNOUNCED = "virtual-ip-not-announced"
 _CORRECTION_COSTS = {
     "socket-in-data-directory": "Local clients must use the new socket directory, and writes pause for "
@@ -201,20 +198,16 @@ class AsWrittenSystem(System[StackCluster]):
         check_dataset(spec)
         check_data(spec)
 
-    async def check_startable(self, spec: ClusterSpec) -> None:
-        """Rehearse the start in a temporary lab, where the real programs read the user's files.
-
-        If a program has yet to be fetched, only the checks that need no lab are made.
-        """
-        deadline_s, name = time.monotonic() + scaled(_REHEARSAL_S), lifecycle.unique_name("check")
+    async def check_startable(self, spec: ClusterSpec, timeout_s: float) -> None:
+        """Rehearse the start in a temporary lab, where the real programs read the user's files."""
+        deadline_s, name = time.monotonic() + scaled(timeout_s), lifecycle.unique_name("check")
         spec = replace(spec, ports={}, ports_if_free=(), clocks=False)
-        with until_fetch():
-            spec = await lifecycle.provide_programs(spec, lab_folder(name), _ignore)
-            plan = LabPlan(spec.subnet, visible=[*build_folders(spec), *hidden_folders()])
-            async with lifecycle.empty_lab(spec.runtime, name, plan) as lab:
-                write_spec(lab.folder, spec)
-                cluster, stack, postgres = await self._make_hosts(lab, spec)
-                await Rehearsal(cluster, stack, postgres, _ignore).run_until(deadline_s)
+        spec = await lifecycle.provide_programs(spec, lab_folder(name), _ignore)
+        plan = LabPlan(spec.subnet, visible=[*build_folders(spec), *hidden_folders()])
+        async with lifecycle.empty_lab(spec.runtime, name, plan) as lab:
+            write_spec(lab.folder, spec)
+            cluster, stack, postgres = await self._make_hosts(lab, spec)
+            await Rehearsal(cluster, stack, postgres, _ignore).run_until(deadline_s)
 
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
         """Fetch the PostgreSQL and Patroni that the user's hosts run, if the user allows that.

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
-import sys
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
 from typing import Final
 
@@ -17,22 +15,6 @@ _NO: Final = ("0", "no", "false", "off")
 
 CONFIRM: Final[ContextVar[Callable[[str], Awaitable[bool]] | None]] = ContextVar("confirm", default=None)
 """The callback that asks the user a yes-or-no question. The command line sets it; the Python API never asks."""
-_STOPS: Final = ContextVar("stops", default=False)
-
-
-class _FetchAheadError(Exception):
-    """Raised in place of a download, to end an ``until_fetch`` block."""
-
-
-@contextlib.contextmanager
-def until_fetch() -> Iterator[None]:
-    """End the block quietly where it would download something, or ask the user whether it may."""
-    token = _STOPS.set(True)
-    try:
-        with contextlib.suppress(_FetchAheadError):
-            yield
-    finally:
-        _STOPS.reset(token)
 
 
 async def may_fetch(question: str) -> bool:
@@ -42,8 +24,6 @@ async def may_fetch(question: str) -> bool:
     there is no way to ask. Raises ConfigError if the variable has an invalid value.
     """
     value = os.environ.get(VARIABLE, "")
-    if _STOPS.get() and (value.lower() in _YES or (not value and CONFIRM.get() and sys.stdin.isatty())):
-        raise _FetchAheadError
     if value.lower() in (*_YES, *_NO):
         return value.lower() in _YES
     if value:
