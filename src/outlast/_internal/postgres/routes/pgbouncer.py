@@ -28,7 +28,7 @@ from outlast._internal.lab.interfaces.service import Service
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.lab.routes.base import services_of
 from outlast._internal.postgres.routes.connection import view
-from outlast._internal.postgres.routes.haproxy import READ_PORT, WRITE_PORT, HaproxyRoute
+from outlast._internal.postgres.routes.haproxy import COVERED_DELAY_S, READ_PORT, WRITE_PORT, HaproxyRoute
 from outlast._internal.postgres.section import PGBOUNCER_SECTION
 from outlast._internal.postgres.servers.bootstrap import identifier
 from outlast._internal.postgres.servers.route_health import answers_query
@@ -61,8 +61,16 @@ class PgbouncerRoute:
     prepared = False
 
     def delay(self, spec: ClusterSpec) -> OutageModel | None:
-        """Return the failover delay of the HAProxy behind PgBouncer."""
-        return HaproxyRoute().delay(spec)
+        """Return the failover delay of the HAProxy behind PgBouncer, plus PgBouncer's wait after a failed login."""
+        checks = HaproxyRoute().delay(spec)
+        retry = text(PGBOUNCER_SECTION.of(spec).get("server_login_retry", 0))
+        retry_s = float(retry) if re.fullmatch(r"\d+(\.\d*)?", retry) else 0
+        if retry_s <= COVERED_DELAY_S:
+            return checks
+        reason = f"{retry_s:g} s for PgBouncer's server_login_retry"
+        if checks is None:
+            return OutageModel(retry_s, reason)
+        return OutageModel(checks.outage_s + retry_s, f"{checks.reason} + {reason}")
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
         """Return the connection details for the primary and for the standbys. Both use the same PgBouncer port."""
