@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 
 from outlast._internal.assess.cases import FailureCase, settings_text
@@ -16,7 +17,8 @@ def run_caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
     runs = [run for case in cases for run in case.first.outcomes]
     if cluster_errors := [run.error for run in runs if run.is_cluster_error]:
         what = "The cluster does not start" if cannot_start(listed(cases)) else "A run ended with an error"
-        yield f"{what}. {' '.join(cluster_errors[0].split())}"
+        lines = re.sub(r"(?<![:.])\n(?=\S)", "; ", cluster_errors[0])
+        yield f"{what}. {' '.join(lines.split())}"
     if program_errors := [run.error for run in runs if run.is_program_error]:
         yield program_errors[0]
     for unchecked in dict.fromkeys(text for run in runs for text in run.unchecked):

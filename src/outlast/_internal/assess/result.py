@@ -265,7 +265,8 @@ def _was_cut_short(case: FailureCase, run: RunOutcome) -> bool:
 def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[UntestedItem]:
     """Yield each failure without a usable run, with the reason. Skip the simulation's proposals that never ran."""
     no_time = _ENDED_BEFORE.get(ended, "the time budget ran out")
-    if cannot_start(listed(cases)):
+    has_no_start = cannot_start(listed(cases))  # a warning gives the cause
+    if has_no_start:
         is_programs = any(run.is_program_error for case in cases for run in case.first.outcomes)
         no_time = f"{'your program' if is_programs else 'the cluster'} does not start"
     for case in cases:
@@ -274,7 +275,7 @@ def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[Untested
             continue
         if outcomes and outcomes[-1].is_inapplicable:
             yield UntestedItem(case.experiment.title, outcomes[-1].gap)
-        elif outcomes:
+        elif outcomes and not has_no_start:
             yield UntestedItem(case.experiment.title, f"the run was inconclusive: {outcomes[-1].gap}")
         elif case.suspicion is None:
             yield UntestedItem(case.experiment.title, no_time)
@@ -313,7 +314,8 @@ def _recommended(cases: Sequence[FailureCase], advice: ReportAdvice) -> TriedRem
         problems.append(f"The changed cluster does not start: {runs[-1].gap}")
     done = sum(case.first.is_complete or case.is_settled or bool(failing([case])) for case in after)
     if done < len(after) or not (problems or last.is_complete):
-        problems.append(f"Only {done} of the {len(after or before)} failures have a verdict with this change")
+        judged = f"Only {done} of the {len(after)} failures have" if done else "No failure has"
+        problems.append(f"{judged} a verdict with this change")
     problems = problems or [attempt.result for attempt in attempts if attempt.proof is not Proof.VERIFIED][:1]
     return TriedRemedy(
         settings=_public(settings),

@@ -98,7 +98,7 @@ async def test_a_cluster_that_does_not_start_is_reported_with_its_own_error(asse
     assert result.verdict == "unknown"
     assert "does not start. Patroni cannot clone db3: no such method: base_backup" in summary(result)
     assert "logs are in /logs" in summary(result)
-    assert result.not_tested[0].reason.endswith("db3: no such method: base_backup")
+    assert summary(result).count("no such method") == 1
 
 
 @pytest.mark.parametrize("corrections_help", [True, False])

@@ -24,8 +24,8 @@ def print_plan(console: Console, plan: AssessmentPlan, *, verbose: bool = False)
     out = Lines(console)
     out.width = min(out.width, WIDTH_MAX)
     if plan.start_error:
-        out.prose(sentence(f"The cluster does not start as written: {plan.start_error}"), "bold red")
-        out.prose("Only a copy with the review's corrections would be tested.")
+        out.prose("Only a copy with the review's corrections can start.", "bold red")
+        out.prose(f"Without them: {plan.start_error}")
     total = elapsed(sum(failure.expected_s for failure in plan.failures))
     pace = (
         f"{plan.place}, one at a time, in about {total}"

@@ -88,7 +88,7 @@ def _introduce(plan: RunnablePlan, progress: AssessProgress) -> None:
     ):
         warn(warning)
     if error := outline.start_error:
-        warn(f"the cluster does not start as written, so only the review's corrections are tested: {error}")
+        warn(f"only a copy with the review's corrections is tested. Without them: {error}")
     elif not plan.has_review_errors:
         for obstacle in outline.obstacles:
             progress(f"this cannot pass: {obstacle}")
