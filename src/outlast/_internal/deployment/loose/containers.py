@@ -89,6 +89,7 @@ def place_containers(site: LooseSite, other_nodes: Collection[str]) -> bool:
             _prepare_without_patroni(site, members)
             return False
         if any(is_for_one_machine(node, dict(_files(site, node))) for node in nodes):
+            site.image_version = "".join(_versions(nodes[0])[:1])
             prepare_machines(site, nodes)
             return False
         site.subnet = _subnet(site, nodes[0])

@@ -63,6 +63,9 @@ def place_patroni(site: LooseSite) -> None:
     for host, file in nodes:
         section = file.patroni.postgresql(dynamic)
         unit = _run_patroni(site, host, file)
+        if site.image_version:
+            programs = f"/usr/lib/postgresql/{site.image_version}/bin"
+            extend_unit(host, unit, f"Environment=PATH=/usr/local/bin:/usr/sbin:/usr/bin:{programs}")
         if file.variables and not file.variables.kind:
             own = load_unit(unit, host.files, host.text, host.name)
             variable_files = own.all("EnvironmentFile") if own else ["/etc/patroni_env.conf"]

@@ -79,6 +79,7 @@ class LooseSite:
     Attributes:
         nodes: The hosts that run PostgreSQL.
         servers: The containers that `nodes` stand for, if a Compose project runs them without Patroni.
+        image_version: PostgreSQL's major version in the image of a project that each machine runs, or "".
         stated: The IP address of each host name, as far as the files give one.
         virtual: The virtual IP addresses.
         networks: The known subnets. A host's default /24 is widened to a larger subnet that contains its address.
@@ -92,6 +93,7 @@ class LooseSite:
         self.stack, self.files = stack, files
         self.nodes: list[StackHost] = []
         self.servers: list[ServerContainer] = []
+        self.image_version = ""
         self.stated: dict[str, str] = {}
         self.virtual: list[str] = []
         self.networks: list[IPv4Network] = []

@@ -10,7 +10,7 @@ from psycopg.conninfo import conninfo_to_dict
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.formats.addresses import is_address, machine_of
-from outlast._internal.deployment.formats.hba import PASSWORD_METHODS, REPLICATION, embedded_rules, include_of
+from outlast._internal.deployment.formats.hba import PASSWORD_METHODS, REPLICATION, parse_rule
 from outlast._internal.deployment.formats.host_names import addresses_by_name
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
@@ -120,19 +120,25 @@ def require_client_rule(stack: Stack, user: str, database: str) -> None:
     deployment = Deployment.of(stack)
     server = deployment.plain_servers.get(first.host.name) or next(iter(deployment.patroni.nodes), None)
     lines = server.hba if server else ()
-    if not lines or any(include_of(line.text) or not line.text for line in lines):
+    try:
+        parsed = [parse_rule(line.text) for line in lines]
+    except ValueError:
+        return  # PostgreSQL reports the invalid line
+    if not parsed or None in parsed:  # some rules are in a file that was not given
         return
-    rules = [rule for line in lines for rule in embedded_rules(line.text) if not rule.is_local]
-    rules = [rule for rule in rules if rule.method != "reject" and rule.databases != [REPLICATION]]
+    rules = [rule for rule in parsed if rule and not rule.is_local]
+    rules = [rule for rule in rules if rule.method in PASSWORD_METHODS and rule.databases != [REPLICATION]]
     if any(rule.covers_login(database, user) is not False for rule in rules):
         return
     hint = "add a rule for your application's hosts"
-    if usable := next((rule for rule in rules if rule.method in PASSWORD_METHODS), None):
-        login = {"user": usable.users[0], "database": usable.databases[0]}
+    if rules:
+        login = {"user": rules[0].users[0], "database": rules[0].databases[0]}
         options = [f"--set {key}={quote(name)}" for key, name in login.items() if name != "all"]
         hint += f", or use a login that has one: {' '.join(options)}"
     raise ConfigError(
-        f"no pg_hba rule admits {user} to {database} from another host", file=lines[0].file, hint=hint
+        f"no pg_hba rule admits {user} to {database} from another host with a password",
+        file=lines[0].file,
+        hint=hint,
     )
 
 

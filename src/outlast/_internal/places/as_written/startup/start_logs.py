@@ -104,6 +104,9 @@ class StartLogs:
             what = f"did not become ready on {host.name} in time (Type={service.unit.get('Type', 'simple')})"
         elif _LACKS_V2_API.search(logs[0]):
             what = f"on {host.name} uses etcd's v2 API, which is off; rename its section etcd to etcd3"
+            for variable in service.unit.environment(host.text):
+                if variable.startswith("PATRONI_ETCD_"):
+                    what += f", and {variable} to {variable.replace('ETCD', 'ETCD3')}"
         elif service.config and is_file_at_fault(logs[0]) and not _OF_THE_LAB.search(logs[-1]):
             what = f"failed on {host.name} with {file_of(service)}"
         else:
