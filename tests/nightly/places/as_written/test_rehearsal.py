@@ -74,4 +74,4 @@ def test_what_a_program_only_complains_about_is_accepted(rehearse):
 
 def test_a_pg_hba_that_admits_no_client_is_refused(rehearse):
     with pytest.raises(ConfigError, match="the clients cannot log in"):
-        rehearse(CHECKOUT / "examples/patroni", "patroni.yml", "host all all 10.", "host all postgres 10.")
+        rehearse(CHECKOUT / "examples/patroni", "patroni.yml", "host all all 10.", "hostssl all all 10.")

@@ -22,6 +22,7 @@ from outlast._internal.places.as_written.startup.obstacles import (
     require_client_rule,
     require_dcs,
     require_reachable_nodes,
+    require_superuser_rule,
 )
 
 POOL = "listen_addresses = '*'\nbackend_hostname0 = 'north'\nbackend_hostname1 = 'south'\n"
@@ -195,6 +196,12 @@ def test_a_login_without_a_rule_is_refused_with_one_that_has_a_rule(read):
     with pytest.raises(ConfigError) as refusal:
         require_client_rule(stack, "app", "appdb")
     assert refusal.value.hint.endswith(": --set database=Shop")
+
+
+def test_a_server_that_outlast_cannot_observe_is_refused(read):
+    require_superuser_rule(read({"pgpool.conf": POOL, "pg_hba.conf": "local all all peer\n"}))
+    with pytest.raises(ConfigError, match="no pg_hba rule admits postgres"):
+        require_superuser_rule(read({"pg_hba.conf": "hostssl all all all cert\n"}))
 
 
 def test_a_failover_through_a_shared_volume_does_not_run_as_written(read):

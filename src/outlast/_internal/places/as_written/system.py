@@ -88,6 +88,7 @@ from outlast._internal.places.as_written.startup.obstacles import (
     require_current_repmgr,
     require_dcs,
     require_reachable_nodes,
+    require_superuser_rule,
 )
 from outlast._internal.places.as_written.startup.rehearsal import Rehearsal
 from outlast._internal.postgres.builds.clients import lab_build
@@ -220,6 +221,7 @@ class AsWrittenSystem(System[StackCluster]):
         require_current_repmgr(stack)
         require_dcs(stack)
         require_reachable_nodes(stack)
+        require_superuser_rule(stack)
         require_client_rule(stack, spec.user, spec.database)
         require_backends(stack, facts_of(spec)["entry"])
         spec = with_extensions(spec, places := check_data(spec))

@@ -10,7 +10,7 @@ from psycopg.conninfo import conninfo_to_dict
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.formats.addresses import is_address, machine_of
-from outlast._internal.deployment.formats.hba import PASSWORD_METHODS, REPLICATION, parse_rule
+from outlast._internal.deployment.formats.hba import PASSWORD_METHODS, REPLICATION, HbaRule, parse_rule
 from outlast._internal.deployment.formats.host_names import addresses_by_name
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
@@ -114,19 +114,10 @@ def require_client_rule(stack: Stack, user: str, database: str) -> None:
     )
     # A pooler may log in as another role, and a local proxy may use the loopback address.
     is_indirect = any(proxy.program == "pgbouncer" or proxy.host is first.host for proxy in proxies)
-    scripts = [file.text for file in first.host.files.values() if file.origin and file.text.startswith("#!")]
-    if is_indirect or stack.observed or any("hba" in script for script in scripts):
+    file, rules = _known_rules(stack, first)
+    if is_indirect or not rules:
         return
-    deployment = Deployment.of(stack)
-    server = deployment.plain_servers.get(first.host.name) or next(iter(deployment.patroni.nodes), None)
-    lines = server.hba if server else ()
-    try:
-        parsed = [parse_rule(line.text) for line in lines]
-    except ValueError:
-        return  # PostgreSQL reports the invalid line
-    if not parsed or None in parsed:  # some rules are in a file that was not given
-        return
-    rules = [rule for rule in parsed if rule and not rule.is_local]
+    rules = [rule for rule in rules if not rule.is_local]
     rules = [rule for rule in rules if rule.method in PASSWORD_METHODS and rule.databases != [REPLICATION]]
     if any(rule.covers_login(database, user) is not False for rule in rules):
         return
@@ -137,9 +128,36 @@ def require_client_rule(stack: Stack, user: str, database: str) -> None:
         hint += f", or use a login that has one: {' '.join(options)}"
     raise ConfigError(
         f"no pg_hba rule admits {user} to {database} from another host with a password",
-        file=lines[0].file,
+        file=file,
         hint=hint,
     )
+
+
+def require_superuser_rule(stack: Stack) -> None:
+    """Raise ConfigError if the pg_hba of a server without Patroni keeps Outlast from observing it."""
+    for server in () if running(stack, "patroni") else running(stack, "postgres"):
+        file, rules = _known_rules(stack, server)
+        usable = [rule for rule in rules if rule.method in (*PASSWORD_METHODS, "peer", "ident")]
+        if rules and all(rule.covers_login("postgres", "postgres") is False for rule in usable):
+            raise ConfigError(
+                "no pg_hba rule admits postgres, the role with which Outlast observes the servers",
+                file=file,
+                hint="in a copy, add this line: local all postgres peer",
+            )
+
+
+def _known_rules(stack: Stack, service: HostService) -> tuple[str, list[HbaRule]]:
+    """Return the file and the rules of a server's pg_hba. There are no rules unless all of them are known."""
+    host, deployment = service.host, Deployment.of(stack)
+    scripts = [file.text for file in host.files.values() if file.origin and file.text.startswith("#!")]
+    server = next(iter(deployment.patroni.nodes), None) or deployment.plain_servers.get(host.name)
+    if not server or not server.hba or stack.observed or any("hba" in script for script in scripts):
+        return "", []
+    try:
+        rules = [rule for line in server.hba if (rule := parse_rule(line.text))]
+    except ValueError:
+        return "", []  # PostgreSQL reports the invalid line
+    return server.hba[0].file, rules if len(rules) == len(server.hba) else []
 
 
 def _reaches_nothing(stack: Stack, service: HostService, names: Sequence[str]) -> bool:
