@@ -105,3 +105,14 @@ def test_an_error_names_its_line_and_leaves_no_lab(text: str, message: str, tmp_
     assert done.code == 64, done.err
     assert f"{script}{message}" in done.err
     assert [*labs_folder().iterdir()] == []
+
+
+def test_writes_into_the_roles_own_schema_are_not_lost(tmp_path):
+    (script := tmp_path / "schema.sql").write_text("CREATE SCHEMA shop AUTHORIZATION shop;")
+    (drill := tmp_path / "calm.yaml").write_text(
+        f"cluster: {{system: streaming, nodes: 2, user: shop, data: {script}}}\n"
+        "workload: {append: {clients: 1, rate: 20/s}}\nduration: 2s\n"
+    )
+    report = outlast("drill", str(drill), "--json").json
+    assert (report.get("verdict"), report.get("acked_lost")) == ("pass", 0), report
+    assert report["acked_writes"] > 0

@@ -52,6 +52,12 @@ AND (NOT %s OR nspname = current_schema) AND has_table_privilege(c.oid, 'SELECT'
 AND has_schema_privilege(n.oid, 'USAGE') AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = c.oid AND deptype = 'e')
 ORDER BY 1
 """
+# The clients' role may have a schema or a search_path of its own. A table that this session missed would count as lost.
+_ADD_SCHEMAS: Final = """
+SELECT set_config('search_path', concat_ws(', ', nullif(current_setting('search_path'), ''),
+    string_agg(DISTINCT relnamespace::regnamespace::text, ', ')), false)
+FROM pg_class WHERE relname = ANY(%s::text[]) AND relpersistence <> 't'
+"""
 
 
 class SqlFinalRead:
@@ -80,7 +86,7 @@ class SqlFinalRead:
         assert isinstance(cluster, HasServers)
         self._cluster = cluster
         listed = [workload for workload in workloads if not getattr(workload, "compares_all_tables", False)]
-        self._tables = [table for workload in listed for table in workload.tables]
+        self._tables = self._own_tables = [table for workload in listed for table in workload.tables]
         self._compares_all = len(listed) < len(workloads)
         self._queries = {
             write_function(workload): workload.values_sql for workload in workloads if workload.values_sql
@@ -171,7 +177,16 @@ class SqlFinalRead:
         # timeout for both login and reads, so it would hang on a frozen node.
         if node in self._excused:
             await (await cluster.connect(node, timeout_s=scaled(EXCUSED_S))).close()
-        return await cluster.connect(node, database=cluster.spec.database, timeout_s=scaled(READ_TIMEOUT_S))
+        connection = await cluster.connect(
+            node, database=cluster.spec.database, timeout_s=scaled(READ_TIMEOUT_S)
+        )
+        try:
+            if not isinstance(cluster, ConfinesLoad):
+                await connection.execute(_ADD_SCHEMAS, (self._own_tables,))
+        except BaseException:
+            await connection.close()
+            raise
+        return connection
 
     async def _content(self, node: str, primary: str, goal: ServerView) -> NodeContent | None:
         """Return a node's table hashes once it has replayed up to the primary's position, or None on a timeout.

@@ -358,11 +358,6 @@ class Installation:
                 strategy = " STRATEGY FILE_COPY" if connection.info.server_version >= 150000 else ""
                 await connection.execute(sql.SQL("CREATE DATABASE {}{}").format(database, sql.SQL(strategy)))
             await connection.execute(sql.SQL("ALTER DATABASE {} OWNER TO {}").format(database, role))
-            if spec.user == "repmgr":
-                # Otherwise the workload's tables land in repmgr's schema, where the final read does not find them.
-                await connection.execute(
-                    sql.SQL("ALTER DATABASE {} SET search_path = public, repmgr").format(database)
-                )
             if self._cluster.facts["manager"] == "patroni":
                 await self._add_pgpool_roles(connection)
             await add_observed_roles(self._cluster, self._stack, host.name)
