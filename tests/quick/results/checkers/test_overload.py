@@ -119,7 +119,16 @@ def test_a_loss_is_excused_only_if_outlast_made_the_fault_much_longer(
 @pytest.mark.parametrize(("next_s", "verdicts"), [(4, "invalid invalid fail"), (15, "pass fail fail")])
 def test_a_stall_that_moves_a_fault_close_to_another_changes_the_size_of_a_loss(next_s, verdicts):
     faults = (replace(fault(3.6), planned_ns=s(2)), fault(next_s))
-    history = replace(OUT, faults=faults, lateness=replace(QUIET, lags=((s(3.5), 1.7),)))
+    history = replace(OUT, faults=faults, lateness=replace(QUIET, lags=((s(3.0), 0.9),)))
+    losses = [Finding("lost_writes", Verdict.FAIL, "lost", limit=limit) for limit in (60, 0)]
+    found = [AsPlanned().check(history, 0), *(invalidate_if_distorted(loss, history) for loss in losses)]
+    assert [finding.verdict for finding in found] == verdicts.split()
+
+
+@pytest.mark.parametrize(("ended_s", "verdicts"), [(7, "invalid invalid fail"), (16, "pass fail fail")])
+def test_a_fault_that_outlast_left_unattended_cannot_pass(ended_s, verdicts):
+    lateness = replace(QUIET, lags=((s(ended_s), 3.0),))
+    history = replace(OUT, faults=(replace(fault(3), healing_ns=s(9)),), lateness=lateness)
     losses = [Finding("lost_writes", Verdict.FAIL, "lost", limit=limit) for limit in (60, 0)]
     found = [AsPlanned().check(history, 0), *(invalidate_if_distorted(loss, history) for loss in losses)]
     assert [finding.verdict for finding in found] == verdicts.split()

@@ -1,17 +1,22 @@
-"""Detects that a stall of Outlast changed the times of a drill's faults, so that the run is another experiment."""
+"""Detects that a stall of Outlast changed a drill's faults, or left them unattended."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from itertools import chain
 from typing import Final
 
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.definition import Slowed, definition_of
+from outlast._internal.results.checkers.overload_delay import is_starved
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.lateness import Lateness
 
 _NOTABLE_STALL_S: Final = 0.5
+_UNATTENDED_S: Final = 1.0
+"""How long Outlast may stall during a fault. Its observers and the simulated operator stall with it."""
 _SHIFT_SHARE_MAX: Final = 0.2
 """The part of a fault's length, or of the time between two faults, by which a stall may change it."""
 
@@ -24,7 +29,11 @@ def invalidate_if_distorted(finding: Finding, history: History) -> Finding:
     """
     if finding.verdict is not Verdict.FAIL:
         return finding
-    reasons = distortions(history) if finding.limit else _prolonged(history, share=0.5)
+    reasons = distortions(history) if finding.limit else _prolonged(history, share=1 / 3)
+    if (
+        finding.limit and definition_of(finding.name).slowed is Slowed.NEVER
+    ):  # the others are weighed as overload
+        reasons = chain(reasons, unattended_faults(history))
     if (reason := next(reasons, None)) is None:
         return finding
     return replace(
@@ -45,6 +54,15 @@ def distortions(history: History) -> Iterator[str]:
         gaps_s = (abs(other.planned_ns - fault.planned_ns) / NS_PER_S for other in history.faults)
         if any(0 < gap_s * _SHIFT_SHARE_MAX < late_s for gap_s in gaps_s):
             yield f"a stall of Outlast delayed {fault.fault} by {late_s:.1f} s, which changed the time between faults"
+
+
+def unattended_faults(history: History) -> Iterator[str]:
+    """Describe each fault during which Outlast stalled, unless a fault was consuming the CPUs on purpose."""
+    own = _own_lateness(history)
+    for fault in history.faults:
+        period = fault.at_ns, fault.healing_ns or fault.end_ns or history.end_ns
+        if (stalled_s := own.lag_s(*period)) > _UNATTENDED_S and not is_starved(history.faults, *period):
+            yield f"Outlast neither observed nor operated the cluster for {stalled_s:.1f} s during {fault.fault}"
 
 
 def _prolonged(history: History, share: float) -> Iterator[str]:

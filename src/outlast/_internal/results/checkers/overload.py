@@ -23,7 +23,7 @@ from outlast._internal.results.checkers.availability.rejoin import HELD_S
 from outlast._internal.results.checkers.availability.windows import fault_windows, outside
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.definition import Slowed, definition_of
-from outlast._internal.results.checkers.distorted_faults import distortions
+from outlast._internal.results.checkers.distorted_faults import distortions, unattended_faults
 from outlast._internal.results.checkers.overload_delay import (
     OUTAGE_DELAY_S_MAX,
     Overload,
@@ -306,7 +306,11 @@ class AsPlanned:
             wrong.append(
                 f"a fault was injected {lateness.fault_late_s:.1f} s late (limit {FAULT_LATE_S_MAX:g} s)"
             )
-        wrong += [*_stalls_under_faults(history, lateness), *distortions(history)]
+        wrong += [
+            *_stalls_under_faults(history, lateness),
+            *distortions(history),
+            *unattended_faults(history),
+        ]
         if unsent > UNSENT_SHARE_MAX and reason:
             wrong.append(
                 f"{unsent:.0%} of the operations were not sent because every client was busy (limit "
