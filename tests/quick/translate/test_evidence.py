@@ -257,3 +257,14 @@ def test_a_node_that_a_proxy_may_list_is_not_counted_twice_silently(
     assert len(found.spec.nodes) == nodes
     assert ("each counts as a separate node" in warnings(found)) is is_doubtful
     assert found.fact("nodes").evidence.basis is (Basis.ASSUMED if is_doubtful else Basis.READ)
+
+
+def test_a_proxy_with_other_names_for_all_nodes_does_not_double_them(tmp_path: Path) -> None:
+    for name in ("east", "west"):
+        text = f"scope: shop\nname: {name}\npostgresql:\n  connect_address: {name}:5432\n"
+        (tmp_path / f"patroni-{name}.yml").write_text(text)
+    servers = "".join(f"  server s{number} 192.0.2.{number}:5432 check port 8008\n" for number in (1, 2))
+    (tmp_path / "haproxy.cfg").write_text(f"listen pg\n  mode tcp\n  option httpchk GET /primary\n{servers}")
+    found = import_files(sorted(map(str, tmp_path.iterdir())), ThisMachine())
+    assert [node.name for node in found.spec.nodes] == ["east", "west"]
+    assert "cannot match east, west to s1, s2" in warnings(found)

@@ -116,7 +116,7 @@ def check_nodes(draft: Draft) -> None:
     """Check the imported nodes against each file that lists several servers, such as a proxy's configuration.
 
     Warn if the file lists a server that no other file mentions, and also omits a node that other files mention. The
-    two may be the same server, which would then be counted as two nodes.
+    two may be the same server. If there are several of each, and equally many, they are taken to be the same.
     """
     for file in sorted({file for node in draft.nodes for file in node.files}):
         listed = [node for node in draft.nodes if file in node.files and node.hosts]
@@ -126,10 +126,21 @@ def check_nodes(draft: Draft) -> None:
         for node in others:
             if not node.hosts and node.role is None:
                 _drop_template(draft, node, file)
-        unmatched = ", ".join(node.name for node in listed if node.files == {file})
+        only_listed = [node for node in listed if node.files == {file}]
+        unmatched = ", ".join(node.name for node in only_listed)
         strangers = [node for node in others if node in draft.nodes]
         if unmatched and strangers and draft.options.nodes is None:
             names = ", ".join(node.name for node in strangers)
+            if _are_counterparts(strangers, only_listed):
+                for node in only_listed:
+                    draft.nodes.remove(node)
+                draft.assume(Fact.NODES, f"{file} lists the same servers under other names")
+                draft.warn(
+                    strangers[0].at,
+                    f"cannot match {names} to {unmatched} of {file} by name or address, so the lab has only "
+                    "the former; if they are different servers, set the node count with --nodes",
+                )
+                continue
             draft.assume(
                 Fact.NODES, "servers with different names and addresses are treated as separate nodes"
             )
@@ -138,6 +149,15 @@ def check_nodes(draft: Draft) -> None:
                 f"cannot match {names} to {unmatched} of {file} by name or address, so each counts as a separate "
                 "node; if some are the same server, set the node count with --nodes",
             )
+
+
+def _are_counterparts(described: Collection[DraftNode], listed: Collection[DraftNode]) -> bool:
+    """Return whether some nodes with files of their own are as many as the servers that are merely listed."""
+    return (
+        len(described) == len(listed) > 1
+        and all(node.endpoint for node in described)
+        and not any(node.endpoint or node.role for node in listed)
+    )
 
 
 def _drop_template(draft: Draft, node: DraftNode, file: str) -> None:

@@ -226,3 +226,16 @@ def test_one_command_installs_everything_that_is_missing(read, monkeypatch):
 
 def test_a_csv_log_is_forwarded_as_plain_lines():
     assert plain_log('noon,,,7,,,,,,,,FATAL,XX000,"no ""a"", b",,\n') == 'noon [7] FATAL:  no "a", b'
+
+
+@pytest.mark.parametrize("project", [{}, PROJECT])
+def test_the_lab_supplies_no_dcs_for_a_section_without_an_address(read, project):
+    stack = read(project | {"p.yml": node(host="a", store="etcd3: {protocol: http}")})
+    with pytest.raises(ConfigError, match=r"p.yml:3: the section etcd3 names no host"):
+        require_dcs(stack)
+
+
+def test_a_container_that_runs_repmgrd_for_another_is_no_node(read):
+    sidecar = '  watch: {image: "postgres:14", pid: "service:north", command: [repmgrd, -f, /r.conf]}\n'
+    stack = read({"compose.yml": SERVERS + sidecar, "pgpool.conf": POOL})
+    assert [service.host.name for service in running(stack, "postgres")] == ["north", "south"]

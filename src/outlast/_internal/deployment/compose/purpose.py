@@ -82,6 +82,8 @@ def purpose_of(container: Container, role: ContainerRole | None, starts: Iterabl
             possible, this is the role with the strongest evidence.
         starts: Regular expressions for the commands that start a server.
     """
+    if _is_repmgrd_sidecar(container):
+        return OTHER
     start = runs("|".join((*starts, "stolon-keeper")))
     for command in (container.own_command, container.command):
         text = " ".join(part.text.strip() for part in command)
@@ -121,6 +123,12 @@ def purpose_of(container: Container, role: ContainerRole | None, starts: Iterabl
     return _by_circumstance(
         container, is_postgresql=is_postgresql, is_managed=is_managed, has_identity=has_identity
     )
+
+
+def _is_repmgrd_sidecar(container: Container) -> bool:
+    """Return whether a container runs repmgrd for the server of another container, whose namespace it joins."""
+    joins = any(":" in (container.text(key) or "") for key in ("pid", "network_mode"))
+    return joins and any(re.match(r"\s*(\S*/)?repmgrd\b", part.text) for part in container.own_command)
 
 
 def _server_or_job(container: Container, command: str) -> str:

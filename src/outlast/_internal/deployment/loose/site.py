@@ -234,7 +234,7 @@ class LooseSite:
         Each of `listings` is a list of host names or addresses that may be the full set of nodes, the most reliable
         list first. The first list that has several entries and includes every known node is used. If none does and
         only one node is known, the other addresses that pg_hba admits for replication are used, or else two nodes
-        are made up.
+        are made up, unless a Compose project says which servers there are.
         """
         first = self.nodes[0]
         complete = (
@@ -244,7 +244,8 @@ class LooseSite:
         )
         names = list(next(complete, ()))
         if not names and len(self.nodes) == 1:
-            names = [replica for replica in self.replicas() if not self.find(replica)] or ["", ""]
+            made_up = [] if self.servers else ["", ""]
+            names = [replica for replica in self.replicas() if not self.find(replica)] or made_up
         added = []
         for name in names:
             if self.find(name) not in self.nodes:

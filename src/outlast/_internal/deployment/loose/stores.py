@@ -41,7 +41,7 @@ def store_of(file: LooseFile) -> tuple[str, list[DcsEndpoint]]:
     local = file.patroni
     if local.dcs_kind == "raft":
         return "raft", []
-    if not local.dcs_endpoints:
+    if not local.dcs_endpoints and not local.lacks_dcs_address:
         raise file.refusal("this file names no host of etcd, Consul or ZooKeeper")
     return local.dcs_kind, local.dcs_endpoints
 
@@ -59,7 +59,9 @@ def place_store(site: LooseSite, nodes: Sequence[tuple[StackHost, LooseFile]]) -
     """Add the hosts and files of the DCS. `nodes` pairs each Patroni host with its configuration file."""
     first = nodes[0][1]
     section, endpoints = store_of(first)
-    if section == "raft":
+    if not endpoints:
+        if section != "raft" and any(file.find(f"PATRONI_{section.upper()}_") for file in site.files):
+            raise first.refusal(f"variables that Outlast cannot evaluate say where {section} is")
         return
     program = section.rstrip("3")
     units = [unit for unit in site.of("unit") if program == "etcd" and members(unit)]

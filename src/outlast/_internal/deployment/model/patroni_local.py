@@ -164,6 +164,14 @@ class PatroniLocalConfig:
         )
         return list({(endpoint.host, endpoint.port): endpoint for endpoint in endpoints}.values())
 
+    @property
+    def lacks_dcs_address(self) -> bool:
+        """Whether the node has a section for etcd or ZooKeeper that does not say how to find it."""
+        if self.dcs_kind not in ("etcd", "etcd3", "zookeeper") or self.dcs_endpoints:
+            return False
+        section = self.settings.below(self.dcs_kind)
+        return not section["srv"] and section["hosts"].is_certain and section["host"].is_certain
+
     def barring_tag(self, role: Literal["failover", "sync"]) -> FileSetting | None:
         """Return the tag that bars the node from promotion or from being a synchronous standby, or None.
 

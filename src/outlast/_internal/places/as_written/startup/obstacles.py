@@ -63,6 +63,14 @@ def require_dcs(stack: Stack) -> None:
     patroni = Deployment.of(stack).patroni
     for service in patroni.services:
         host, local = service.host, patroni.members[service.host.name]
+        if local.lacks_dcs_address and not may_change_before_start(service):
+            section = local.settings[local.dcs_kind]
+            raise ConfigError(
+                f"the section {local.dcs_kind} names no host, so Patroni cannot start on {host.name}",
+                file=section.file or host.source(service.config).file,
+                line=section.line,
+                hint=f"set {local.dcs_kind}.hosts, or add the file that sets PATRONI_{local.dcs_kind.upper()}_HOSTS",
+            )
         names = [endpoint.host for endpoint in local.dcs_endpoints]
         if local.dcs_kind == "raft" or not _reaches_nothing(stack, service, names):
             continue
