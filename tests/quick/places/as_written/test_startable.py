@@ -239,3 +239,11 @@ def test_a_container_that_runs_repmgrd_for_another_is_no_node(read):
     sidecar = '  watch: {image: "postgres:14", pid: "service:north", command: [repmgrd, -f, /r.conf]}\n'
     stack = read({"compose.yml": SERVERS + sidecar, "pgpool.conf": POOL})
     assert [service.host.name for service in running(stack, "postgres")] == ["north", "south"]
+
+
+def test_braces_make_no_template_of_a_file_that_patroni_reads_directly(read):
+    files = PROJECT | {"p.yml": PROJECT["p.yml"] + "tags: {note: '{{ rack }}'}\n"}
+    first, _ = running(read(files), "patroni")
+    assert "{{ rack }}" in first.host.text("/etc/p.yml")
+    with pytest.raises(ConfigError):
+        read(files | {"Dockerfile": "FROM postgres:16\nCMD j2 /etc/p.yml > /p.yml && patroni /p.yml\n"})

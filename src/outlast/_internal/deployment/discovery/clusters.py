@@ -35,6 +35,7 @@ from outlast._internal.deployment.discovery.serving import (
     may_front_postgres,
     served_by,
 )
+from outlast._internal.deployment.discovery.verbatim import verbatim_files
 from outlast._internal.deployment.discovery.walk import FileListing, ListedFile
 
 if TYPE_CHECKING:
@@ -55,6 +56,8 @@ def find_loose_clusters(listing: FileListing) -> tuple[list[LooseCluster], Loose
     still reviewed.
     """
     found = _without_link_targets(recognise_files(listing.loose, listing.skipped), listing)
+    for file in verbatim_files(found):
+        file.is_template = False
     listing.unreadable = {file.path: file.problem for file in found if file.problem and not file.is_template}
     twins = _unused_twins(found)
     found = [file for file in found if file.path not in twins]

@@ -42,6 +42,7 @@ class ComposeService:
         inputs: The absolute paths of what the container mounts or copies, and of the files that define it, such as
             its ``env_file``. They may have wildcards.
         managers: The Patroni, repmgr or Pgpool-II files that the container uses.
+        runs_only_patroni: Whether the container's whole command is ``patroni FILE``.
         unread: Why the container does not read a file that it is given, by the file's absolute path.
     """
 
@@ -52,6 +53,7 @@ class ComposeService:
     stated: dict[str, FileSetting] = field(default_factory=dict)
     inputs: Sequence[str] = ()
     managers: Sequence[FoundFile] = ()
+    runs_only_patroni: bool = False
     unread: dict[str, str] = field(default_factory=dict)
 
     def takes(self, file: ListedFile) -> bool:
@@ -136,6 +138,7 @@ def _service(file: FoundFile, member: Classified, managers: Sequence[FoundFile])
             unread[spare.listed.absolute_path] = f"the service {container.name} reads {read.path} instead"
     if not runs:
         unread |= _replaced_by_image(file, member, managers)
+    command = " ".join(part.text.strip() for part in container.command)
     yield ComposeService(
         name=container.name,
         system=member.system if member.purpose == SERVER else "",
@@ -148,6 +151,7 @@ def _service(file: FoundFile, member: Classified, managers: Sequence[FoundFile])
         },
         inputs=[*sources, *map(os.path.abspath, others)],
         managers=started,
+        runs_only_patroni=bool(re.fullmatch(r"(\S*/)?patroni +[\w./-]+", command)),
         unread=unread,
     )
 
