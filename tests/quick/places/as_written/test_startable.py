@@ -247,3 +247,13 @@ def test_braces_make_no_template_of_a_file_that_patroni_reads_directly(read):
     assert "{{ rack }}" in first.host.text("/etc/p.yml")
     with pytest.raises(ConfigError):
         read(files | {"Dockerfile": "FROM postgres:16\nCMD j2 /etc/p.yml > /p.yml && patroni /p.yml\n"})
+
+
+def test_repmgr_containers_are_matched_to_the_addresses_of_their_machines(read):
+    files = {"compose.yml": "services:\n"}
+    for number in (1, 2):
+        name = f"repmgr{number}.conf"
+        files[name] = f"node_id={number}\nnode_name=n{number}\nconninfo='host=192.0.2.{number} port=6000'\n"
+        service = f"image: postgres:15, ports: ['6000:5432'], volumes: [./{name}:/etc/repmgr.conf]"
+        files["compose.yml"] += f"  db{number}: {{{service}}}\n"
+    assert hosts_of(read(files), "repmgrd") == ["192.0.2.1", "192.0.2.2"]

@@ -37,6 +37,14 @@ def is_for_one_machine(node: Container, files: Mapping[str, LooseFile]) -> bool:
     )
 
 
+def machine_addresses(server: Container, files: Sequence[LooseFile]) -> set[str]:
+    """Return the address of the machine that publishes a server's port, if its only repmgr.conf states one."""
+    stated = [file.repmgr.login["host"] for file in files if file.kind == "repmgr"]
+    if len(stated) != 1 or not server.service.get("ports") or any(map(is_address, server.hosts)):
+        return set()
+    return set(filter(is_address, stated))
+
+
 def _variables(node: Container) -> LooseFile:
     lines = [f"{name}={quote(value)}\n" for name, value in node.env.items() if name.startswith("PATRONI_")]
     return LooseFile(HostFile("".join(lines).encode()))

@@ -25,6 +25,7 @@ from outlast._internal.deployment.formats.values import words_of
 from outlast._internal.deployment.hosts import CLIENT, HostFile, PlacementLimitError, StackHost
 from outlast._internal.deployment.loose.addressed_project import (
     is_for_one_machine,
+    machine_addresses,
     prepare_machines,
     prepare_servers,
     require_network_failover,
@@ -110,7 +111,8 @@ def _prepare_without_patroni(site: LooseSite, members: Sequence[Classified]) -> 
     for server in servers:
         files = [file for _, file in _files(site, server)]
         version, options = "".join(_versions(server)[:1]), server_options(server)
-        site.servers.append(ServerContainer(server.name, server.hosts, files, version, options))
+        hosts = server.hosts | machine_addresses(server, files) if servers[1:] else server.hosts
+        site.servers.append(ServerContainer(server.name, hosts, files, version, options))
     if servers:
         prepare_servers(site, servers)
 
