@@ -68,7 +68,8 @@ REFUSED: Final = re.compile(
 )
 OTHER_LOGIN: Final = (
     "check pg_hba and any pooler's users and databases, or choose a login that they admit "
-    "with --set user=NAME and --set database=NAME"
+    "with --set user=NAME and --set database=NAME. To connect from another address, add the line "
+    "'ADDRESS client' to a file named hosts"
 )
 _LOGIN_REFUSED: Final = re.compile(
     r"pg_hba\.conf|authentication failed|wrong password type|no such (user|database)|bouncer config error"
