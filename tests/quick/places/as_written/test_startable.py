@@ -17,6 +17,7 @@ from outlast._internal.places.as_written.software.newer_settings import (
     leave_out_newer_settings,
     leave_out_old_pgpool_settings,
 )
+from outlast._internal.places.as_written.software.programs import locale_links
 from outlast._internal.places.as_written.startup.obstacles import (
     require_backends,
     require_client_rule,
@@ -257,3 +258,9 @@ def test_repmgr_containers_are_matched_to_the_addresses_of_their_machines(read):
         service = f"image: postgres:15, ports: ['6000:5432'], volumes: [./{name}:/etc/repmgr.conf]"
         files["compose.yml"] += f"  db{number}: {{{service}}}\n"
     assert hosts_of(read(files), "repmgrd") == ["192.0.2.1", "192.0.2.2"]
+
+
+def test_a_locale_that_only_one_node_names_is_supplied(read):
+    founder = node("bootstrap: {initdb: [locale: de_DE.UTF-8]}\n")
+    stack = read({"p1.yml": founder, "p2.yml": node(host="192.0.2.2")})
+    assert list(locale_links(stack)) == ["/usr/lib/locale/de_DE.utf8"]

@@ -175,6 +175,7 @@ async def _make_host(
     if roots.is_supplied_etcd(host):
         own.supply("/etc/systemd/system/etcd.service.d/lab.conf", _IDLE_ETCD)
     links, visible = programs.supply_programs(own, builds), programs.visible_paths(builds)
+    links |= programs.locale_links(stack)
     if made.clock:  # pg_ctlcluster clears the environment, so LD_PRELOAD cannot load the clock library.
         own.supply("/etc/ld.so.preload", f"{clocks.library()}\n")
         links["/etc/outlast/clock"] = made.folder / clocks.FILE

@@ -208,6 +208,12 @@ def _outlast_script(code: str) -> str:
     return f"#!{sys.executable}\nimport sys\nsys.path.append({str(directory)!r})\n{code}"
 
 
+def locale_links(stack: Stack) -> dict[str, Path]:
+    """Return a symlink for each locale in any host's files. All hosts need them: a standby has its primary's."""
+    names = re.findall(r"\b([a-z]{2}_[A-Z]{2})\.(?i:utf-?8)", "\n".join(map(statements, stack.hosts)))
+    return {f"/usr/lib/locale/{name}.utf8": Path("C.utf8") for name in names}
+
+
 def supply_programs(host: StackHost, builds: HostPrograms) -> dict[str, Path]:
     """Add the scripts that a lab host needs: its init, Patroni's launchers, and substitutes for system commands.
 
@@ -215,12 +221,8 @@ def supply_programs(host: StackHost, builds: HostPrograms) -> dict[str, Path]:
     """
     text, postgres = statements(host), builds.postgres
     stated = re.findall(r"(?<![\w.-])(/[\w./-]*bin)/([\w-]+)", text)
-    links = {
-        f"/usr/lib/locale/{name}.utf8": Path("C.utf8")
-        for name in re.findall(r"\b([a-z]{2}_[A-Z]{2})\.(?i:utf-?8)", text)
-    }
     # Without /etc/localtime, initdb is slow, because it tries every time zone.
-    links["/etc/localtime"] = Path("/usr/share/zoneinfo/UTC")
+    links = {"/etc/localtime": Path("/usr/share/zoneinfo/UTC")}
     tools = {path.name for directory in _bin_directories(postgres) for path in directory.glob("*")}
     for directory in {
         "/usr/bin",

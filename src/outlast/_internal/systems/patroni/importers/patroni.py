@@ -261,7 +261,7 @@ def _misplaced(walk: Walk) -> None:
             names = ", ".join(ignored)
             walk.draft.warn(
                 walk.at(*path, ignored[0]),
-                f"Patroni ignores {names} in this section, and so does the lab; move the configuration to "
+                f"Patroni ignores {names} in this section, and so does the lab; it has an effect only in "
                 "bootstrap.dcs",
                 about_sync="sync" in names,
                 harmless=True,
