@@ -266,3 +266,58 @@ def test_pgbouncers_file_is_not_taken_for_an_inventory():
 def test_a_file_above_the_nodes_numbered_directories_is_theirs():
     files = {f"n{n}/repmgr.conf": repmgr_node(n, f"db{n}") for n in "12"}
     assert ("no-hints", "postgresql.conf") in reviewed(files | {"postgresql.conf": "wal_level = replica\n"})
+
+
+@pytest.mark.parametrize(
+    ("image", "job", "script", "is_skipped"),
+    [
+        ("postgres:16", "./postgres:/in", "", True),
+        ("postgres:16", "./postgres:/in, data1:/out", "", False),
+        ("postgres:16", "", "docker cp postgres/postgresql.conf db1:/var/lib/postgresql/data", False),
+        ("example/postgres-with-files", "", "", False),
+    ],
+)
+def test_a_server_file_is_skipped_only_if_it_cannot_reach_a_server(image, job, script, is_skipped):
+    services = [f"db{n}: {{image: '{image}', volumes: [data{n}:/var/lib/postgresql/data]}}" for n in "123"]
+    services += [
+        "pool: {image: pgpool/pgpool, volumes: [./pgpool.conf:/config/pgpool.conf]}",
+        f"job: {{image: busybox, volumes: [{job}]}}",
+    ]
+    found = reviewed(
+        {
+            "compose.yml": "\n  ".join(["services:", *services]),
+            "pgpool.conf": PGPOOL.replace("10.0.0.", "db"),
+            "postgres/postgresql.conf": "listen_addresses = '*'\nwal_level = replica\nfsync = off\n",
+            "up.sh": f"#!/bin/sh\n{script}\n",
+        }
+    )
+    rules = {rule for rule, file in found if file == "postgres/postgresql.conf"}
+    assert rules
+    assert (rules == {"not-reviewed"}) == is_skipped
+
+
+def test_machines_that_each_run_a_server_and_its_repmgrd_are_one_cluster():
+    project = (
+        "services:\n  db@: {image: 'postgres:16', volumes: [./repmgr@.conf:/etc/repmgr.conf]}\n"
+        "  daemon@: {image: 'postgres:16', command: repmgrd, volumes: [./repmgr@.conf:/etc/repmgr.conf]}\n"
+    )
+    for n in "123":
+        write(
+            Path(), {f"compose.{n}.yml": project.replace("@", n), f"repmgr{n}.conf": REPMGR.replace("@", n)}
+        )
+    assert len(review_clusters(["."]).clusters) == 1
+
+
+@pytest.mark.parametrize(("step", "is_reported"), [("connect port 8008", True), ("expect string rw", False)])
+def test_a_tcp_check_tests_a_role_only_if_it_expects_an_answer(step, is_reported):
+    proxy = f"{PROXY}  server b 10.0.0.2:5441 check\n  option tcp-check\n  tcp-check {step}\n"
+    found = reviewed({"db1.yml": NODE, "haproxy.cfg": proxy})
+    assert (("haproxy-no-role-check", "haproxy.cfg") in found) == is_reported
+
+
+@pytest.mark.parametrize(("method", "is_reported"), [("basebackup", False), ("wal_g", True)])
+def test_the_keys_of_a_mapping_count_as_cloning_methods(method, is_reported):
+    node = NODE.replace(
+        "\npostgresql:\n", f"\npostgresql:\n  create_replica_methods: {{{method}: {{a: b}}}}\n"
+    )
+    assert (("patroni-no-basebackup", "db1.yml") in reviewed({"db1.yml": node})) == is_reported

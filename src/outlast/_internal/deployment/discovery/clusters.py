@@ -44,6 +44,7 @@ if TYPE_CHECKING:
 Projects = dict[FoundFile, list["ComposeService"]]
 _POSTGRES_KINDS: Final = ("postgresql", "pg_hba", "pgbouncer", "patronictl", "vip-manager")
 """The file formats that are reviewed even if the file belongs to no cluster."""
+_COPY_INTO_CONTAINER: Final = re.compile(r"\b(docker|podman|compose) +cp\b")
 _NODE_KEYS: Final = frozenset(
     {"scope", "namespace", "name", "restapi", "bootstrap", "postgresql", "etcd", "etcd3"}
 )
@@ -104,12 +105,44 @@ def _unread(files: Sequence[FoundFile], projects: Projects) -> dict[str, str]:
     services = [service for project in projects.values() for service in project]
     reasons = {path: reason for service in reversed(services) for path, reason in service.unread.items()}
     reasons |= dict.fromkeys(_blank_forms(files), "it is a template for the files beside it")
+    reasons = (
+        dict.fromkeys(_not_given(files, projects), "no container of the cluster is given this file") | reasons
+    )
     unread = {}
     for file in files:
         reason = reasons.get(file.listed.absolute_path)
         if reason and file.listed.root and not any(service.reads(file) for service in services):
             unread[file.path] = reason
     return unread
+
+
+def _not_given(files: Sequence[FoundFile], projects: Projects) -> Iterator[str]:
+    """Yield the absolute path of each postgresql.conf and pg_hba.conf that cannot reach its cluster's containers."""
+    services = [service for project in projects.values() for service in project]
+    servers = {host for service in services if service.is_known_server for host in service.hosts}
+    if not servers or any(_COPY_INTO_CONTAINER.search(file.code) for file in files):
+        return
+    # A mount whose path has an unset variable still shows the file's name.
+    mentioned = {word for compose in projects for word in compose.words}
+    spare = [
+        file
+        for file in files
+        if file.kind in ("postgresql", "pg_hba")
+        and file.listed.name.lower() not in mentioned
+        and not any(service.may_receive(file.listed) for service in services)
+    ]
+    clusters = _group(list(filter(_is_manager, files)), projects, files) if spare else []
+    for file in spare:
+        members = [member for cluster in near_owners(file, clusters) for member in cluster.members]
+        if members and all(_runs_on(member, servers) for member in members):
+            yield file.listed.absolute_path
+
+
+def _runs_on(member: ClusterMember, containers: set[str]) -> bool:
+    """Return whether a node, or every backend of a Pgpool-II, is one of the containers with these host names."""
+    if member.file.kind == "pgpool":
+        return bool(member.hosts) and member.hosts <= containers
+    return member.service.lower() in containers
 
 
 def _blank_forms(files: Sequence[FoundFile]) -> list[str]:

@@ -17,7 +17,13 @@ from outlast._internal.deployment.compose.compose_files import load_project
 from outlast._internal.deployment.compose.container import Container
 from outlast._internal.deployment.compose.container_files import copied_files
 from outlast._internal.deployment.compose.long_form import Tree, as_list, as_mapping
-from outlast._internal.deployment.compose.purpose import SERVER, Classified, classify, is_stock_spilo
+from outlast._internal.deployment.compose.purpose import (
+    SERVER,
+    STOCK_IMAGE,
+    Classified,
+    classify,
+    is_stock_spilo,
+)
 from outlast._internal.deployment.compose.variables import Text
 from outlast._internal.deployment.discovery.file_names import without_numbers
 from outlast._internal.deployment.discovery.files import FoundFile
@@ -44,6 +50,9 @@ class ComposeService:
         managers: The Patroni, repmgr or Pgpool-II files that the container uses.
         runs_only_patroni: Whether the container's whole command is ``patroni FILE``.
         unread: Why the container does not read a file that it is given, by the file's absolute path.
+        is_known_server: Whether it runs PostgreSQL from a stock image or a readable Dockerfile, so that its image
+            has no file of the user's beyond ``inputs``.
+        shared_inputs: What the containers that share a volume with it mount. They may copy that into the volume.
     """
 
     name: str
@@ -55,6 +64,8 @@ class ComposeService:
     managers: Sequence[FoundFile] = ()
     runs_only_patroni: bool = False
     unread: dict[str, str] = field(default_factory=dict)
+    is_known_server: bool = False
+    shared_inputs: Sequence[str] = ()
 
     def takes(self, file: ListedFile) -> bool:
         """Return whether a file is among the container's inputs."""
@@ -64,6 +75,10 @@ class ComposeService:
     def reads(self, file: FoundFile) -> bool:
         """Return whether a program in the container may read a file."""
         return file in self.managers if file.kind in MANAGER_KINDS else self.takes(file.listed)
+
+    def may_receive(self, file: ListedFile) -> bool:
+        """Return whether a file may reach the container, directly or through another container."""
+        return any(_covers(source, file.absolute_path) for source in (*self.inputs, *self.shared_inputs))
 
 
 def _covers(source: str, path: str) -> bool:
@@ -153,7 +168,31 @@ def _service(file: FoundFile, member: Classified, managers: Sequence[FoundFile])
         managers=started,
         runs_only_patroni=bool(re.fullmatch(r"(\S*/)?patroni +[\w./-]+", command)),
         unread=unread,
+        is_known_server=member.purpose == SERVER and _has_known_image(container),
+        shared_inputs=list(_shared_inputs(container)),
     )
+
+
+def _has_known_image(container: Container) -> bool:
+    if container.build:
+        return container.stage is not None and not any("$" in source for source, _ in container.stage.copies)
+    return any(map(STOCK_IMAGE.fullmatch, container.repositories))
+
+
+def _shared_inputs(container: Container) -> Iterator[str]:
+    own = {mount.get("volume") for mount in as_mapping(container.service.get("volumes")).values()}
+    for mounts in _mounts_by_service(container):
+        if any(mount.get("volume") in own - {None, ""} for mount in mounts):
+            yield from _bound_paths(mounts)
+
+
+def _mounts_by_service(container: Container) -> Iterator[list[Tree]]:
+    for service in as_mapping(container.project.model.get("services")).values():
+        yield list(as_mapping(as_mapping(service).get("volumes")).values())
+
+
+def _bound_paths(mounts: Sequence[Tree]) -> list[str]:
+    return [os.path.abspath(mount["path"]) for mount in mounts if "path" in mount]
 
 
 def _hidden_copies(container: Container) -> dict[str, str]:
@@ -184,14 +223,17 @@ def _ignored_by_spilo(container: Container, managers: Sequence[FoundFile]) -> di
 def _replaced_by_image(file: FoundFile, member: Classified, managers: Sequence[FoundFile]) -> dict[str, str]:
     """Return the files that were written for a container that is not given them, and whose image writes its own."""
     container = member.container
-    if container.build or container.command or not re.search("spilo|bitnami", container.image):
+    if container.build or container.command or not re.search("spilo|bitnami|pgpool/pgpool", container.image):
         return {}
     hosts = {name.lower() for name in as_mapping(container.project.model.get("services"))}
+    home = file.listed.parts[:-1]
+    mounted = [path for mounts in _mounts_by_service(container) for path in _bound_paths(mounts)]
     return {
         manager.listed.absolute_path: "no service is given this file, and the image writes its own"
         for manager in managers
         if manager.kind in (member.system, member.purpose)
-        and manager.listed.parts[:-1] == file.listed.parts[:-1]
+        and manager.listed.parts[:-1] in (home, (*home, manager.kind))
+        and manager.listed.absolute_path not in mounted
         and read_member(manager, {}).hosts & hosts
     }
 

@@ -35,6 +35,7 @@ _MANAGED: Final = r"(patroni|etcd|consul|repmgr|pgpool|haproxy|pgbouncer|keepali
 _CHANGES_CLUSTER: Final = re.compile(
     r"edit-config|PATCH\b.{0,300}/config|(?i:alter system|set +synchronous_commit)|vrrp_instance|softdog"
     r"|(crontab|/etc/cron).{0,300}(patroni|repmgr|pcp_|pg_ctl)|(patroni|repmgr|pcp_|pg_ctl).{0,300}(crontab|/etc/cron)"
+    r"|(docker|podman|compose) +cp\b.{0,300}(postgresql|pg_hba)[\w.-]*\.conf"
     rf"|systemctl +(disable|mask).{{0,300}}(patroni|etcd|consul|repmgr|pgpool|haproxy|pgbouncer)"
     rf"|(\bsed +-i|\btee\b|>).{{0,300}}{_MANAGED}[\w/.-]*\.(ya?ml|conf|cfg|ini|json|service)"
 )

@@ -179,12 +179,15 @@ def _are_apart(first: Group, second: Group) -> bool:
         return True
     projects = [{member.project for member in group} for group in (first, second)]
     # Different projects do not separate the groups if every node has its own, as with one Compose file per host.
-    has_one_each = all(
-        len(own - {""}) == len(group) for own, group in zip(projects, (first, second), strict=True)
-    )
-    if projects[0] != projects[1] and not has_one_each:
+    if projects[0] != projects[1] and not (_has_project_per_node(first) and _has_project_per_node(second)):
         return True
     return _differ_as_standbys(first, second) and not _share_store(first, second)
+
+
+def _has_project_per_node(group: Group) -> bool:
+    """Return whether each node has its own project. A server and its repmgrd may be two containers of one node."""
+    nodes = {(member.project, member.file, member.name) for member in group}
+    return len({member.project for member in group} - {""}) == len(nodes)
 
 
 def _are_variants(left: ClusterMember, right: ClusterMember) -> bool:

@@ -325,8 +325,9 @@ def check_clone_rate(node: PatroniNode) -> Iterator[Problem]:
 def check_clone_methods(node: PatroniNode) -> Iterator[Problem]:
     """Report a list of cloning methods without ``basebackup``.
 
-    Patroni defaults to pg_basebackup only if no method is listed.
+    Patroni defaults to pg_basebackup only if no method is listed. It iterates over the value, so the keys of a
+    mapping count as methods too.
     """
     methods = node.postgresql["create_replica_methods"] or node.postgresql["create_replica_method"]
-    if methods.value and not (isinstance(methods.value, list) and "basebackup" in methods.value):
+    if methods.value and not (isinstance(methods.value, list | dict) and "basebackup" in methods.value):
         yield Problem(methods)

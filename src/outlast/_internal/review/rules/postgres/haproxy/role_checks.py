@@ -63,7 +63,12 @@ def check_role_is_checked(haproxy: HaproxyConfig, deployment: Deployment) -> Ite
 
 
 def _has_custom_check(backend: HaproxyBackend) -> bool:
-    if backend.section.last("tcp-check") or backend.section.last("external-check"):
+    """Return whether a check may tell the roles apart in a way that the review cannot follow.
+
+    A ``tcp-check`` that expects no answer only shows that a port is open.
+    """
+    expects_answer = any("expect" in line.words[1:2] for line in backend.section.all("tcp-check"))
+    if expects_answer or backend.section.last("external-check"):
         return True
     return any({"agent-check", "track", "healthcheck"} & server.options.keys() for server in backend.servers)
 
