@@ -264,3 +264,9 @@ def test_a_locale_that_only_one_node_names_is_supplied(read):
     founder = node("bootstrap: {initdb: [locale: de_DE.UTF-8]}\n")
     stack = read({"p1.yml": founder, "p2.yml": node(host="192.0.2.2")})
     assert list(locale_links(stack)) == ["/usr/lib/locale/de_DE.utf8"]
+
+
+def test_the_supplied_passwords_are_where_conninfo_looks_for_them(read):
+    conninfo = "host=192.0.2.1 user=keeper passfile=/srv/.pgpass"
+    stack = read({"repmgr.conf": f"node_id=1\nnode_name=n1\nconninfo='{conninfo}'\n"})
+    assert "*:keeper:" in stack.hosts[0].text("/srv/.pgpass")

@@ -88,10 +88,12 @@ def supply_first_boots(stack: Stack) -> None:
             )
     if has_pgpass:
         return
+    text = "".join(_pgpass_line(*login) for login in passwords.items())
     for host in stack.hosts:
-        host.supply(
-            f"{postgres_home(host)}/.pgpass", "".join(_pgpass_line(*login) for login in passwords.items())
-        )
+        host.supply(f"{postgres_home(host)}/.pgpass", text)
+        stated = servers[host.name].login.get("passfile", "") if host.name in servers else ""
+        if stated.startswith("/"):
+            host.supply(stated, text)
         stack.differ(
             stack.origin,
             "there is no .pgpass",
