@@ -321,3 +321,14 @@ def test_the_keys_of_a_mapping_count_as_cloning_methods(method, is_reported):
         "\npostgresql:\n", f"\npostgresql:\n  create_replica_methods: {{{method}: {{a: b}}}}\n"
     )
     assert (("patroni-no-basebackup", "db1.yml") in reviewed({"db1.yml": node})) == is_reported
+
+
+def test_a_stray_standby_cluster_is_not_simply_to_be_moved():
+    write(Path(), {"db1.yml": NODE + "standby_cluster: {host: 10.0.0.2}\n"})
+    [item] = [item for item in review_files(["."]) if item.rule == "patroni-misplaced-key"]
+    assert "read-only" in item.correction
+
+
+def test_a_service_that_is_commented_out_is_not_a_deployment():
+    project = "services:\n  db: {image: postgres}\n  # old: {image: patroni, environment: [PATRONI_NAME=a]}\n"
+    assert ("not-rendered", "compose.yml") not in reviewed({"db1.yml": NODE, "compose.yml": project})

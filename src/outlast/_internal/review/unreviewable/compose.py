@@ -46,7 +46,9 @@ def find_compose(repository: RepositoryFiles, is_workable: IsWorkable | None) ->
         is_generated = any(file.configures for file in startup)
         means = "a script or a template" if is_generated else "variables or its images"
         summary = f"a Compose project that configures {manager or 'PostgreSQL'} with {means}"
-        holds_settings = is_generated or project.has(r"\b(PATRONI|SPILO|REPMGR|PGPOOL)_[A-Z]")
+        holds_settings = is_generated or _without_labels(project).has(
+            r"\b(PATRONI|SPILO|REPMGR|PGPOOL)_[A-Z]"
+        )
         steps = [
             translation_step(project.path, is_workable),
             _review_step(project, manager, startup) if manager else None,
@@ -56,8 +58,9 @@ def find_compose(repository: RepositoryFiles, is_workable: IsWorkable | None) ->
 
 
 def _without_labels(project: RepositoryFile) -> RepositoryFile:
-    """Return a Compose file without its volume and network names, which could falsely suggest a program."""
-    text = re.sub(r"(?ms)^(volumes|networks):.*?(?=^\w|\Z)", "", project.text)
+    """Return a Compose file without comments and names of volumes and networks, which could suggest a program."""
+    text = re.sub(r"(?m)^[ \t]*#.*\n?", "", project.text)
+    text = re.sub(r"(?ms)^(volumes|networks):.*?(?=^\w|\Z)", "", text)
     text = re.sub(r"""(?m)^([ \t]*-[ \t]*["']?)\w[\w.-]*(?=:/[^/])""", r"\1volume", text)
     text = re.sub(r"(?m)^([ \t]+)networks:.*(\n\1[ \t-].*)*", "", text)
     return RepositoryFile(project.path, text)

@@ -209,6 +209,10 @@ def check_misplaced_keys(deployment: Deployment) -> Iterator[Problem]:
         if len(stray.targets) > 1:
             words = {"wrong": at.key, "place": "the section that it is meant for"}
             yield Problem(at, words, is_certain=stray.is_vital)
+        elif target.path[-1] == "standby_cluster" and not target.value:
+            # Moving it would stop all writes, so offer no automatic fix.
+            place = f"{target.key} if the whole cluster is to be a read-only copy of another. Otherwise, delete it"
+            yield Problem(at, {"wrong": at.key, "place": place}, is_certain=stray.is_vital)
         elif at.word != (target.word or str(defaults.get(str(target.path[-1])))):
             fix = partial(
                 with_key_moved, line=at.line or 1, key=str(at.path[-1]), path=target.path, value=at.value
