@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from checkout import CHECKOUT
 from program import outlast_in_process
+from skips import needs
 
 import outlast
 from outlast._internal.assess.planning.arguments import AssessArguments
@@ -64,6 +65,7 @@ def test_a_dry_run_says_what_prevents_a_pass():
     assert ("--accept-differences" in differs, leaves_out.startswith("--only leaves out")) == (True, True)
 
 
+@needs("ip")
 def test_a_dry_run_names_the_hosts_and_their_programs(monkeypatch):
     monkeypatch.setattr(AsWrittenSystem, "check_startable", System.check_startable)
     plan = outlast.assess(PATRONI, dry_run=True, only="switchover")
@@ -71,6 +73,7 @@ def test_a_dry_run_names_the_hosts_and_their_programs(monkeypatch):
 
 
 @pytest.mark.parametrize(("error", "is_offered"), [(UnavailableError, True), (ConfigError, False)])
+@needs("ip")
 def test_a_translation_is_offered_only_if_the_lab_may_be_at_fault(monkeypatch, error, is_offered):
     async def refuse(*_):
         raise error("it does not start", hint="repair it")

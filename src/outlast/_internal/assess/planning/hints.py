@@ -12,7 +12,9 @@ from outlast._internal.assess.sources.own_files import own_files
 from outlast._internal.base.errors import OutlastError
 from outlast._internal.base.extras import MissingExtraError
 from outlast._internal.deployment.discovery.unreviewable import NextStep
+from outlast._internal.deployment.stack.clusters import UserClusters
 from outlast._internal.lab.clusters.lifecycle import check_spec
+from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.translate.evidence import ImportOptions
 
 
@@ -52,8 +54,18 @@ def other_ways(sources: Sequence[str], cluster: str | None) -> list[NextStep]:
     if len(projects) == 1 and is_workable((), compose=projects):
         command = shlex.join(["outlast", "assess", "--compose", *projects])
         steps.append(NextStep("to test a scratch copy with your own images and entrypoints", command))
-    if is_workable(sources, cluster=cluster, translate=True):
+    if _translation_runs_here(found, cluster):
         choice = ["--cluster", cluster] if cluster else []
         command = shlex.join(["outlast", "assess", *sources, *choice, "--translate"])
         steps.append(NextStep("to test only the settings, in a lab that Outlast configures", command))
     return steps
+
+
+def _translation_runs_here(found: UserClusters, cluster: str | None) -> bool:
+    """Return whether a translation can be planned, and does not lack a program too."""
+    try:
+        subject = assessed_files(found.arguments, found, ImportOptions(cluster=cluster), translate=True)
+        check_spec(spec := spec_to_run(subject.spec))
+        return system(spec.system).unavailable_reason(spec) is None
+    except OutlastError:
+        return False
