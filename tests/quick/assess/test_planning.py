@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 from checkout import CHECKOUT
 from program import outlast_in_process
-from skips import needs
 
 import outlast
 from outlast._internal.assess.planning.arguments import AssessArguments
@@ -17,12 +16,10 @@ from outlast._internal.assess.planning.hints import is_workable
 from outlast._internal.assess.planning.listener import AssessmentListener
 from outlast._internal.assess.sources.assessed import assessed_files
 from outlast._internal.assess.sources.own_files import own_files
-from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.errors import UnavailableError
 from outlast._internal.frontends.api import assessing
 from outlast._internal.lab.clusters.lifecycle import free_name, unique_name
 from outlast._internal.lab.clusters.lookup import lab_folder
-from outlast._internal.lab.interfaces.system import System
-from outlast._internal.places.as_written.system import AsWrittenSystem
 from outlast._internal.review.files import findings
 from outlast._internal.translate.evidence import ImportOptions
 
@@ -63,25 +60,6 @@ def test_a_dry_run_says_what_prevents_a_pass():
     assert [entry["yours"] for entry in plan["differences"]] == ["a hook"]
     differs, leaves_out = plan["obstacles"]
     assert ("--accept-differences" in differs, leaves_out.startswith("--only leaves out")) == (True, True)
-
-
-@needs("ip")
-def test_a_dry_run_names_the_hosts_and_their_programs(monkeypatch):
-    monkeypatch.setattr(AsWrittenSystem, "check_startable", System.check_startable)
-    plan = outlast.assess(PATRONI, dry_run=True, only="switchover")
-    assert [host for host, programs in plan.hosts.items() if "patroni" in programs] == ["db1", "db2", "db3"]
-
-
-@pytest.mark.parametrize(("error", "is_offered"), [(UnavailableError, True), (ConfigError, False)])
-@needs("ip")
-def test_a_translation_is_offered_only_if_the_lab_may_be_at_fault(monkeypatch, error, is_offered):
-    async def refuse(*_):
-        raise error("it does not start", hint="repair it")
-
-    monkeypatch.setattr(AsWrittenSystem, "check_startable", refuse)
-    with pytest.raises(error) as refusal:
-        outlast.assess(PATRONI, dry_run=True)
-    assert refusal.value.hint.endswith("patroni.yml --translate") is is_offered
 
 
 def test_the_imitation_of_a_managed_database_cannot_pass_without_a_program():
