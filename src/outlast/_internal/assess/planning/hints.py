@@ -5,17 +5,13 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
-from outlast._internal.assess.compose.early_refusal import require_manager, seems_isolable
-from outlast._internal.assess.plan import spec_to_run
-from outlast._internal.assess.sources.assessed import assessed_files
 from outlast._internal.assess.sources.own_files import own_files
+from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.errors import OutlastError
 from outlast._internal.base.extras import MissingExtraError
 from outlast._internal.deployment.discovery.unreviewable import NextStep
 from outlast._internal.deployment.stack.clusters import UserClusters
-from outlast._internal.lab.clusters.lifecycle import check_spec
 from outlast._internal.lab.interfaces.registry import system
-from outlast._internal.translate.evidence import ImportOptions
 
 
 def is_workable(
@@ -31,12 +27,11 @@ def is_workable(
     """
     try:
         if compose:
+            from outlast._internal.assess.compose.early_refusal import require_manager, seems_isolable
+
             require_manager(compose)
             return seems_isolable(compose)
-        subject = assessed_files(
-            sources, own_files(sources), ImportOptions(cluster=cluster), translate=translate
-        )
-        check_spec(spec_to_run(subject.spec))
+        _planned_spec(sources, own_files(sources), cluster, translate=translate)
     except MissingExtraError:
         return True
     except OutlastError:
@@ -64,8 +59,21 @@ def other_ways(sources: Sequence[str], cluster: str | None) -> list[NextStep]:
 def _translation_runs_here(found: UserClusters, cluster: str | None) -> bool:
     """Return whether a translation can be planned, and does not lack a program too."""
     try:
-        subject = assessed_files(found.arguments, found, ImportOptions(cluster=cluster), translate=True)
-        check_spec(spec := spec_to_run(subject.spec))
+        spec = _planned_spec(found.arguments, found, cluster, translate=True)
         return system(spec.system).unavailable_reason(spec) is None
     except OutlastError:
         return False
+
+
+def _planned_spec(
+    sources: Sequence[str], found: UserClusters | None, cluster: str | None, *, translate: bool
+) -> ClusterSpec:
+    # Imported here, because most reviews need no hint, and these modules would slow them by half.
+    from outlast._internal.assess.plan import spec_to_run
+    from outlast._internal.assess.sources.assessed import assessed_files
+    from outlast._internal.lab.clusters.lifecycle import check_spec
+    from outlast._internal.translate.evidence import ImportOptions
+
+    subject = assessed_files(sources, found, ImportOptions(cluster=cluster), translate=translate)
+    check_spec(spec := spec_to_run(subject.spec))
+    return spec
