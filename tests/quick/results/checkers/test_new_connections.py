@@ -113,3 +113,15 @@ def test_a_limit_per_fault_gives_the_cluster_its_whole_time_to_recover_once(
     history = Story([*steady(0, 1), *refused(1, 7), *steady(7, 10, start=100)], faults=faults).history()
     found = Outage(limit=4, per_fault=True).check(history, 0)
     assert (found.verdict, found.limit, found.value) == (verdict, limit, 6.001)
+
+
+@pytest.mark.parametrize(
+    ("outcomes", "verdict"),
+    [("++-+-+-+-+", "unknown"), ("++++++-+-+", "pass"), ("+-+-+-+-++++++++", "pass")],
+)
+def test_connections_that_keep_reaching_a_standby_have_not_recovered(outcomes, verdict):
+    history = probed(outcomes)
+    attempts = (
+        replace(attempt, sqlstate="25006" if attempt.error else "") for attempt in history.connections
+    )
+    assert Outage(limit=5).check(replace(history, connections=tuple(attempts)), 0).verdict == verdict

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import pairwise
 from typing import Final, NamedTuple
 
 from outlast._internal.base.documents import JSON
@@ -30,6 +31,11 @@ SAME_OUTAGE_S: Final = 1.0
 One figure is for new connections, and the other is for the workload's sessions. For the same outage, the check
 prefers the workload's figure, which is more precise.
 """
+
+_READ_ONLY: Final = "25006"
+_FINAL_ATTEMPTS: Final = 20
+_RELAPSES_MIN: Final = 4
+"""A proxy that has just started may cause fewer, because it uses every server until its first health check."""
 
 
 class ConnectGap(NamedTuple):
@@ -132,7 +138,20 @@ def with_new_connections(writes: Finding, history: History, limit: float | None)
         )
     if finding.verdict is Verdict.PASS and not gaps[-1].ended:
         return _undecided(finding, "the full length of the last outage of new connections is unknown")
+    if finding.verdict is Verdict.PASS and _still_reach_standbys(history.connections):
+        return _undecided(
+            finding, "in the end, new connections reached the primary and a read-only server in turn"
+        )
     return finding
+
+
+def _still_reach_standbys(attempts: Sequence[ConnectionAttempt]) -> bool:
+    """Return whether commits and read-only errors alternate to the end, as behind a proxy that checks no role."""
+    last = attempts[-_FINAL_ATTEMPTS:]
+    relapses = [
+        earlier.outcome == "committed" and later.sqlstate == _READ_ONLY for earlier, later in pairwise(last)
+    ]
+    return sum(relapses) >= _RELAPSES_MIN and any(relapses[-_FINAL_ATTEMPTS // 4 :])
 
 
 def _undecided(finding: Finding, reason: str) -> Finding:
