@@ -122,6 +122,6 @@ def test_a_limit_per_fault_gives_the_cluster_its_whole_time_to_recover_once(
 def test_connections_that_keep_reaching_a_standby_have_not_recovered(outcomes, verdict):
     history = probed(outcomes)
     attempts = (
-        replace(attempt, sqlstate="25006" if attempt.error else "") for attempt in history.connections
+        attempt._replace(sqlstate="25006" if attempt.error else "") for attempt in history.connections
     )
     assert Outage(limit=5).check(replace(history, connections=tuple(attempts)), 0).verdict == verdict
