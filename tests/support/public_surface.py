@@ -14,6 +14,7 @@ import json
 import re
 import tomllib
 from collections.abc import Iterator
+from enum import Enum
 from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
@@ -41,7 +42,8 @@ Lines = Iterator[str]
 
 
 def _default(value: object) -> str:
-    return f" = {json.dumps(value)}" if type(value) in (str, int, float, bool) and value else ""
+    is_plain = isinstance(value, str | int | float) and not isinstance(value, Enum)
+    return f" = {json.dumps(value)}" if is_plain and value else ""
 
 
 def _click(command: click.Command, path: str) -> Lines:
