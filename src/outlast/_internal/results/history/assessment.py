@@ -8,6 +8,7 @@ from enum import StrEnum
 from typing import Final, Literal
 
 from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.review import ReviewItem
 
 DOWNTIME_SUFFIX: Final = ":downtime"
@@ -234,6 +235,8 @@ class Assessment:
         compared_with: The directory of the earlier assessment that ``tested_before`` comes from.
         program: The command of the program that was assessed, or "" if the assessment was of a cluster.
         reasons: Why the verdict is not ``pass``. Assessments of earlier releases have none.
+        coverage: The matrix of hosts and duties, for the unpatched files.
+        coverage_with_fix: The same matrix with the recommended change.
     """
 
     verdict: Literal["pass", "fail", "unknown"]
@@ -271,6 +274,8 @@ class Assessment:
     compared_with: str = ""
     program: str = ""
     reasons: tuple[str, ...] = ()
+    coverage: tuple[HostDuty, ...] = ()
+    coverage_with_fix: tuple[HostDuty, ...] = ()
 
 
 DOWNTIME_KINDS: Final = frozenset(
