@@ -17,6 +17,7 @@ from outlast._internal.results.history.assessment import (
     TriedRemedy,
     UntestedItem,
 )
+from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty
 
 STORE = "/srv/outlast/runs/20260102T030405Z-assess-1a2b"
 PARTITION = "The primary is cut off from the network"
@@ -127,3 +128,39 @@ def failing_assessment(**changes: Any) -> Assessment:
         duration_s=412.0,
     )
     return replace(assessment, **changes)
+
+
+def nine_hosts(suffix: str = "") -> tuple[HostDuty, ...]:
+    """Return the duties of three nodes, three members of a DCS and three proxies, with a cell of every kind."""
+    duties = {
+        "db": ("takes over", "follows", "rejoins", "loss is survived", "archives", "pgbouncer serves"),
+        "etcd": ("loss is survived",),
+        "lb": ("loss is survived", "haproxy serves", "haproxy hands over", "keepalived hands over"),
+    }
+    refused = {
+        "state": "failed",
+        "reason": "db2 refuses replication",
+        "step": "tour-db2",
+        "label": "under db2",
+    }
+    special: dict[tuple[str, str], dict[str, Any]] = {
+        ("db1", "takes over"): {"downtime_s": 21.4},
+        ("db2", "takes over"): {"downtime_s": 22.0},
+        ("db3", "takes over"): {"downtime_s": 2.5, "label": "by switchover"},
+        ("db1", "follows"): refused,
+        ("db3", "follows"): refused,
+        ("db2", "rejoins"): {"label": "by an operator"},
+        ("db3", "archives"): {"state": "untested", "reason": "the time budget ran out"},
+        ("lb1", "haproxy hands over"): {"state": "failed", "reason": "it kept the VIP", "is_accepted": True},
+    }
+    cells = []
+    for role, own in duties.items():
+        for host in (f"{role}{number}" for number in (1, 2, 3)):
+            for duty in own:
+                proved = HostDuty(host + suffix, duty, "proved", "a new write arrived")
+                cells.append(replace(proved, **special.get((host, duty), {})))
+    return (
+        *cells,
+        HostDuty(WHOLE_CLUSTER, "port db-vip:5001 works", "proved", downtime_s=4.2),
+        HostDuty(WHOLE_CLUSTER, "login alice works", reason="the lab has no LDAP server", is_testable=False),
+    )

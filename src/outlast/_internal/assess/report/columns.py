@@ -18,7 +18,7 @@ def add_columns(out: Lines, rows: Sequence[Sequence[Span]], wrapped: int = 0) ->
     Args:
         wrapped: The index of the column whose text is wrapped, so that the table fits the width.
     """
-    widths = [max(len(text) for text, _ in column) + _GAP for column in zip(*rows, strict=True)]
+    widths = _widths(rows)
     room = max(_ROOM_MIN, out.width - (sum(widths) - widths[wrapped]))
     texts = [_fitted(row[wrapped][0], room) or [""] for row in rows]
     widths[wrapped] = max(len(line) for lines in texts for line in lines) + _GAP
@@ -31,6 +31,15 @@ def add_columns(out: Lines, rows: Sequence[Sequence[Span]], wrapped: int = 0) ->
         out.line(*padded, cells[-1])
         for line in rest:
             out.line((" " * (sum(widths[:wrapped]) + _GAP), ""), (line, style))
+
+
+def table_width(rows: Sequence[Sequence[Span]]) -> int:
+    """Return the width that rows need if nothing is wrapped."""
+    return sum(_widths(rows)) - _GAP
+
+
+def _widths(rows: Sequence[Sequence[Span]]) -> list[int]:
+    return [max(len(text) for text, _ in column) + _GAP for column in zip(*rows, strict=True)]
 
 
 def _fitted(text: str, room: int) -> list[str]:

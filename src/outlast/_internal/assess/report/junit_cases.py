@@ -1,7 +1,7 @@
 """Writes an assessment as JUnit XML.
 
 The test cases cover the review's items, the findings, the listed failure scenarios without a confirmed finding, the
-untested items, and the overall verdict.
+duties, the untested items, and the overall verdict.
 """
 
 from __future__ import annotations
@@ -9,10 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from xml.etree.ElementTree import Element
 
+from outlast._internal.assess.report.duties import duty_names, is_failing, labelled_state
 from outlast._internal.assess.report.exceptions import acceptance_notes
 from outlast._internal.assess.report.findings import FindingEntry, finding_entries, rerun_result
 from outlast._internal.assess.report.labels import is_simulated, proof_text
 from outlast._internal.assess.report.recovery import recovery_rows
+from outlast._internal.assess.report.setbacks import setback_lines
 from outlast._internal.assess.report.summary import answer, early_end, started_at
 from outlast._internal.assess.report.wording import assignments
 from outlast._internal.base.lab_differences import described
@@ -30,6 +32,7 @@ def junit(assessment: Assessment) -> str:
         *_review_cases(assessment),
         *(_finding_case(entry, assessment) for entry in finding_entries(assessment)),
         *_failure_cases(assessment),
+        *_duty_cases(assessment),
         *(_skipped("assess.not_tested", item.what, item.reason) for item in assessment.not_tested),
         _verdict_case(assessment),
     ]
@@ -37,6 +40,7 @@ def junit(assessment: Assessment) -> str:
     figures = {
         "summary": " ".join([answer(assessment), *acceptance_notes(assessment)]),
         "assumed": "; ".join(assessment.assumed) or None,
+        "worse_with_fix": "; ".join(setback_lines(assessment)) or None,
         "replay": assessment.replay,
         "store": assessment.store,
         "ended": assessment.ended,
@@ -107,6 +111,21 @@ def _failure_cases(assessment: Assessment) -> Iterator[Element]:
             verdict = Verdict.FAIL if row.failed else Verdict.PASS
             lines = [measured, f"reproduce: {row.failure.replay}"]
             yield case_element("assess.failures", row.title, None, verdict, lines)
+
+
+def _duty_cases(assessment: Assessment) -> Iterator[Element]:
+    """Yield a test case for each duty. One that is untested, or whose failure is accepted, is skipped."""
+    for cell in assessment.coverage:
+        name = duty_names([cell])
+        lines = [f"{labelled_state(cell)}: {cell.reason}".removesuffix(": ")]
+        if cell.step:
+            lines.append(f"step: {cell.step}")
+        if cell.state == "proved":
+            yield case_element("assess.duties", name, None, Verdict.PASS, lines)
+        elif is_failing(cell):
+            yield case_element("assess.duties", name, None, Verdict.FAIL, lines)
+        else:
+            yield _skipped("assess.duties", name, "\n".join(lines))
 
 
 def _verdict_case(assessment: Assessment) -> Element:

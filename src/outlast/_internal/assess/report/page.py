@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from outlast._internal.assess.report import recovery, summary, with_fix, wording
+from outlast._internal.assess.report import duties, recovery, summary, with_fix, wording
 from outlast._internal.assess.report.before_after import before_after
 from outlast._internal.assess.report.changes import (
     diff_lines,
@@ -13,6 +13,7 @@ from outlast._internal.assess.report.changes import (
 from outlast._internal.assess.report.exceptions import acceptance_notes, listed_failures
 from outlast._internal.assess.report.findings import finding_entries, rerun_result
 from outlast._internal.assess.report.labels import verdict_label
+from outlast._internal.assess.report.setbacks import setback_lines
 from outlast._internal.assess.report.timeline import draw_timeline
 from outlast._internal.results.history.assessment import Assessment
 from outlast._internal.results.report.advice import advice_parts
@@ -35,6 +36,8 @@ def html(assessment: Assessment) -> str:
         unverified_advice=summary.unverified_advice(assessment),
         before_after=before_after(assessment),
         started=summary.started_at(assessment),
+        duties=duties,
+        setbacks=setback_lines(assessment),
         rows=recovery.recovery_rows(assessment),
         footnotes=recovery.footnotes(assessment),
         rpo_objective=recovery.rpo_objective(assessment.objectives),

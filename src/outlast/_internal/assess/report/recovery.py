@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from outlast._internal.assess.report.exceptions import is_downtime_excused, listed_failures
 from outlast._internal.assess.report.findings import by_severity, fails
-from outlast._internal.assess.report.wording import count, seconds
+from outlast._internal.assess.report.wording import count, footnote_letters, seconds
 from outlast._internal.results.history.assessment import Assessment, RecoveryObjectives, TestedFailure
 
 
@@ -74,8 +74,7 @@ def recovery_rows(assessment: Assessment, *, windows: bool = True) -> list[Recov
 
 def footnotes(assessment: Assessment) -> dict[str, str]:
     """Assign a footnote letter to each distinct note about downtime."""
-    notes = dict.fromkeys(failure.note for failure in listed_failures(assessment) if failure.note)
-    return {note: chr(ord("a") + place % 26) * (1 + place // 26) for place, note in enumerate(notes)}
+    return footnote_letters(failure.note for failure in listed_failures(assessment))
 
 
 def _downtime(failure: TestedFailure) -> str:

@@ -8,6 +8,7 @@ from typing import Final
 
 from rich.console import Console
 
+from outlast._internal.assess.report.duty_table import add_duty_table, duty_items
 from outlast._internal.assess.report.exceptions import (
     ACCEPT_WAITS,
     intended_waits,
@@ -21,6 +22,7 @@ from outlast._internal.assess.report.findings import (
 )
 from outlast._internal.assess.report.headline import add_headline
 from outlast._internal.assess.report.labels import is_simulated, proof_text
+from outlast._internal.assess.report.setbacks import setback_lines
 from outlast._internal.assess.report.summary import untested_by_reason, unverified_advice
 from outlast._internal.assess.report.summary_table import add_summary_table
 from outlast._internal.assess.report.with_fix import change_text
@@ -32,8 +34,9 @@ from outlast._internal.results.report.review import first_place, merged
 
 LABEL_WIDTH: Final = 11
 HEIGHT_MAX: Final = 45
-"""The number of lines that the summary tries to fit in, without the suggested patch and the text around it."""
+"""The number of lines that the summary tries to fit in, besides the duties, the patch and what that makes worse."""
 _SIMULATED_ITEMS_MAX: Final = 2
+_UNTESTED_ITEMS_MAX: Final = 3
 _BULLET: Final = ("   - ", "dim")
 
 
@@ -68,9 +71,11 @@ _ROOMS: Final = (
 
 def one_screen(console: Console, assessment: Assessment) -> Lines:
     """Return the most detailed summary that fits in ``HEIGHT_MAX`` lines, or the shortest summary if none fits."""
+    height_max = HEIGHT_MAX + len(setback_lines(assessment))
     for room in _ROOMS:
-        out = SummaryScreen(console, assessment, room).drawn()
-        if out.height <= HEIGHT_MAX:
+        screen = SummaryScreen(console, assessment, room)
+        out = screen.drawn()
+        if out.height - screen.matrix_height <= height_max:
             break
     return out
 
@@ -83,6 +88,7 @@ class SummaryScreen:
         self._entries = finding_entries(assessment)
         self._waiting = [entry for entry in self._entries if entry.fails and is_intended_wait(entry.finding)]
         self._omitted: list[str] = []
+        self.matrix_height = 0
         self._out = Lines(console, 3, LABEL_WIDTH)
         self._out.width = min(self._out.width, WIDTH_MAX)
 
@@ -90,6 +96,7 @@ class SummaryScreen:
         """Render the summary. The recommended change comes last, so that the caller can append its patch."""
         add_headline(self._out, self._assessment)
         self._differences()
+        self._duties()
         add_summary_table(self._out, self._assessment, self._room.rows)
         self._findings()
         self._waits()
@@ -123,6 +130,16 @@ class SummaryScreen:
         archiver = [difference for difference in differences if difference.yours == FAILING_ARCHIVER]
         lines = [*described(differences), *described(archiver, decisive=False)]
         self._section("Differences from your files", [(("   - ", "yellow"), line) for line in lines])
+
+    def _duties(self) -> None:
+        """Add the matrix and the reasons. Only those of untested duties are shortened."""
+        coverage, top = self._assessment.coverage, self._out.height
+        add_duty_table(self._out, coverage)
+        if self._out.height == top and self._assessment.only:
+            return  # the user has left the tour out
+        failed = duty_items([cell for cell in coverage if cell.state == "failed"])
+        self._section("Duties not proved", duty_items(coverage), len(failed) + _UNTESTED_ITEMS_MAX)
+        self.matrix_height = self._out.height - top
 
     def _findings(self) -> None:
         entries = [
@@ -220,6 +237,7 @@ class SummaryScreen:
         style = "green" if remedy.verified else "yellow"
         out.prose(change_text(remedy), style, out.label("Settings"))
         out.prose(rerun_result(remedy), style, out.label("Result"))
+        out.field_list("Worse", setback_lines(self._assessment), "yellow")
         if not remedy.verified:
             out.field("Next", unverified_advice(self._assessment))
         out.field("Cost", sentence(remedy.cost))

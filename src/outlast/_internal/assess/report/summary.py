@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from datetime import datetime
 from typing import Final
 
+from outlast._internal.assess.report.duties import duty_counts
 from outlast._internal.assess.report.exceptions import (
     accepted_failures,
     listed_failures,
@@ -37,15 +38,18 @@ _ENDED_EARLY: Final = {
 
 def answer(assessment: Assessment) -> str:
     """Return the assessment's result in a few sentences. A note on omitted failure scenarios may come first."""
+    parts = (_omissions(assessment), _result(assessment), duty_counts(assessment.coverage))
+    return " ".join(filter(None, parts))
+
+
+def _omissions(assessment: Assessment) -> str:
     if not assessment.not_selected:
-        return _result(assessment)
+        return ""
     if not assessment.only:
-        return f"This leaves out {count(len(assessment.not_selected), 'failure')} of the list. {_result(assessment)}"
+        return f"This leaves out {count(len(assessment.not_selected), 'failure')} of the list."
     total = len(assessment.only) + len(assessment.not_selected)
     covered = sum(failure.name in assessment.only for failure in assessment.tested)
-    if not covered:
-        return _result(assessment)
-    return f"This covers only {covered} of the {total} failures. {_result(assessment)}"
+    return f"This covers only {covered} of the {total} failures." if covered else ""
 
 
 def _result(assessment: Assessment) -> str:

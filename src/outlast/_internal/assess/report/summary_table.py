@@ -14,6 +14,7 @@ from outlast._internal.assess.report.recovery import (
     rpo_objective,
     rto_objective,
 )
+from outlast._internal.assess.report.setbacks import setbacks
 from outlast._internal.assess.report.with_fix import (
     AFTER_HEALING,
     cell_with_fix,
@@ -40,7 +41,8 @@ def add_summary_table(out: Lines, assessment: Assessment, rows_max: int) -> None
     rows = recovery_rows(assessment, windows=objectives.rpo_s is not None)
     if not rows and not assessment.tested_with_fix:
         return
-    passed = [row for row in rows if _is_unremarkable(row, assessment)]
+    worse = setbacks(assessment)
+    passed = [row for row in rows if _is_unremarkable(row) and row.failure.name not in worse]
     if (len(passed) <= _PASSED_ROWS_MAX or assessment.program) and len(rows) <= rows_max:
         passed = []
     notable = sorted((row for row in rows if row not in passed), key=lambda row: not row.failed)
@@ -78,12 +80,12 @@ def cell_span(measured: RecoveryCell, footnote: str = "", *, is_accepted: bool =
     return (f"{text} [accepted]", "yellow") if is_accepted else (f"{text} [FAIL]", "red")
 
 
-def _is_unremarkable(row: RecoveryRow, assessment: Assessment) -> bool:
-    """Return whether a failure scenario passed with nothing to report, and does not fail with the proposed fix."""
+def _is_unremarkable(row: RecoveryRow) -> bool:
+    """Return whether a failure scenario passed with nothing to report."""
     failure = row.failure
     has_passed = failure.meets_rpo is True and failure.outage_ended and not row.failed
     is_plain = not (row.findings or failure.note or failure.accepted or failure.downtime_accepted)
-    return has_passed and is_plain and cell_with_fix(assessment, failure.name).met is not False
+    return has_passed and is_plain
 
 
 def _row(row: RecoveryRow, assessment: Assessment) -> list[Span]:

@@ -18,6 +18,8 @@ from outlast._internal.assess.report.changes import (
     steps_of,
 )
 from outlast._internal.assess.report.columns import add_columns
+from outlast._internal.assess.report.duties import duty_names
+from outlast._internal.assess.report.duty_table import add_duty_table, duty_items
 from outlast._internal.assess.report.exceptions import (
     acceptance_notes,
     is_downtime_excused,
@@ -33,6 +35,7 @@ from outlast._internal.assess.report.recovery import (
     rto_objective,
 )
 from outlast._internal.assess.report.screen import LABEL_WIDTH, one_screen
+from outlast._internal.assess.report.setbacks import setback_lines
 from outlast._internal.assess.report.summary import (
     simulation_note,
     untested_by_reason,
@@ -147,9 +150,23 @@ def _overview(console: Console, assessment: Assessment, verbose: bool) -> Lines:
     out = Lines(console, 3, LABEL_WIDTH)
     add_headline(out, assessment)
     add_differences(out, assessment.differences)
+    _duties(out, assessment, verbose)
     _recovery_table(out, assessment, verbose)
     add_before_after(out, assessment)
     return out
+
+
+def _duties(out: Lines, assessment: Assessment, verbose: bool) -> None:
+    add_duty_table(out, assessment.coverage)
+    if items := duty_items(assessment.coverage):
+        out.heading("Duties not proved")
+        for lead, text in items:
+            out.prose(text, lead=lead)
+    proved = [cell for cell in assessment.coverage if cell.state == "proved" and cell.reason]
+    if verbose and proved:
+        out.heading("Evidence for the proved duties")
+        for cell in proved:
+            out.prose(f"{duty_names([cell])}: {sentence(cell.reason)}", lead=_BULLET)
 
 
 def _recovery_table(out: Lines, assessment: Assessment, verbose: bool) -> None:
@@ -242,6 +259,7 @@ def _recommendation(out: Lines, assessment: Assessment, verbose: bool) -> None:
         return
     out.heading("Recommended change")
     _settings(out, "Settings", remedy, proof_text(remedy))
+    out.field_list("Worse", setback_lines(assessment), "yellow")
     if not remedy.verified:
         out.field("Next", unverified_advice(assessment))
     out.field("Cost", sentence(remedy.cost))

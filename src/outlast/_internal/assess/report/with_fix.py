@@ -11,6 +11,7 @@ from typing import Final
 
 from outlast._internal.assess.report.labels import FINDING_TITLES
 from outlast._internal.assess.report.recovery import RecoveryCell
+from outlast._internal.assess.report.setbacks import setbacks
 from outlast._internal.assess.report.wording import assignments, count, seconds
 from outlast._internal.results.history.assessment import Assessment, FindingKind, TestedFailure, TriedRemedy
 from outlast._internal.results.history.review import REVIEW_KEY
@@ -31,9 +32,12 @@ def change_text(remedy: TriedRemedy) -> str:
 
 def cell_with_fix(assessment: Assessment, name: str) -> RecoveryCell:
     """Return a table cell with the named failure's data loss and downtime after the recommended change."""
-    return result_cell(
+    cell = result_cell(
         next((failure for failure in assessment.tested_with_fix if failure.name == name), None)
     )
+    if cell.met and name in setbacks(assessment):
+        return RecoveryCell(f"{cell.text} [worse]", cell.met)
+    return cell
 
 
 def result_cell(after: TestedFailure | None) -> RecoveryCell:

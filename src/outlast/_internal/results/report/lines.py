@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import sys
 import textwrap
+from collections.abc import Iterable
 from typing import Final
 
 from rich.console import Console
@@ -72,6 +73,12 @@ class Lines:
     def field(self, label: str, text: str, style: str = "") -> None:
         """Add prose after a label. Empty text adds nothing."""
         self.prose(text, style, self.label(label))
+
+    def field_list(self, label: str, items: Iterable[str], style: str = "") -> None:
+        """Add items after one label, each on a new line."""
+        for item in items:
+            self.field(label, item, style)
+            label = ""
 
     def command(self, label: str, text: str) -> None:
         """Add a command or a path after a label, unwrapped. Empty text adds nothing.

@@ -1,0 +1,99 @@
+"""Arranges the matrix of hosts and duties, in the same way for every report."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from outlast._internal.assess.report.wording import listed, seconds, sentence
+from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty
+
+
+@dataclass(frozen=True, slots=True)
+class DutyMatrix:
+    """The duties of an assessment. The matrix is empty if none of them was tested.
+
+    Attributes:
+        rows: For each duty, its cells by host.
+        shared: The duties that no single host has.
+    """
+
+    hosts: list[str]
+    rows: dict[str, dict[str, HostDuty]]
+    shared: list[HostDuty]
+
+
+def duty_matrix(coverage: Sequence[HostDuty]) -> DutyMatrix:
+    matrix = DutyMatrix([], {}, [])
+    if all(cell.state == "untested" for cell in coverage):
+        return matrix
+    for cell in coverage:
+        if cell.host == WHOLE_CLUSTER:
+            matrix.shared.append(cell)
+            continue
+        matrix.rows.setdefault(cell.duty, {})[cell.host] = cell
+        if cell.host not in matrix.hosts:
+            matrix.hosts.append(cell.host)
+    return matrix
+
+
+def is_failing(cell: HostDuty) -> bool:
+    return cell.state == "failed" and not cell.is_accepted
+
+
+def state_text(cell: HostDuty) -> str:
+    """Return a cell's text, without its label. A proved duty shows its downtime, if that was measured."""
+    if cell.state == "proved":
+        return "yes" if cell.downtime_s is None else seconds(cell.downtime_s)
+    if cell.state == "failed":
+        return "accepted" if cell.is_accepted else "FAIL"
+    return "untested"
+
+
+def labelled_state(cell: HostDuty) -> str:
+    return f"{state_text(cell)} {cell.label}".rstrip()
+
+
+def duty_names(cells: Sequence[HostDuty]) -> str:
+    """Name some cells, as in "follows (db1, db2) and rejoins (db3)"."""
+    hosts: dict[str, list[str]] = {}
+    for cell in cells:
+        hosts.setdefault(cell.duty, []).append(cell.host)
+    return listed(
+        [duty if own == [WHOLE_CLUSTER] else f"{duty} ({', '.join(own)})" for duty, own in hosts.items()]
+    )
+
+
+def unproved_duties(coverage: Sequence[HostDuty]) -> list[tuple[HostDuty, str]]:
+    """Explain the cells that are not proved, the failed ones first.
+
+    Cells with the same state and reason share an entry, which has the first of them and the explanation.
+    """
+    groups: dict[tuple[str, str], list[HostDuty]] = {}
+    for cell in sorted(coverage, key=lambda cell: (cell.state != "failed", cell.is_accepted)):
+        if cell.state != "proved":
+            groups.setdefault((state_text(cell), cell.reason), []).append(cell)
+    return [(cells[0], _explanation(cells)) for cells in groups.values()]
+
+
+def _explanation(cells: Sequence[HostDuty]) -> str:
+    text = duty_names(cells)
+    if reason := cells[0].reason:
+        text += f": {sentence(reason)}"
+    steps = dict.fromkeys(cell.step for cell in cells if cell.step and cell.state == "failed")
+    return f"{text} [{', '.join(steps)}]" if steps else text
+
+
+def duty_counts(coverage: Sequence[HostDuty]) -> str:
+    """Return a sentence that counts the duties by their state, or "" if there are none."""
+    failed = [cell for cell in coverage if cell.state == "failed"]
+    untested = [cell for cell in coverage if cell.state == "untested"]
+    numbers = {
+        "proved": sum(cell.state == "proved" for cell in coverage),
+        "failed": sum(not cell.is_accepted for cell in failed),
+        "accepted": sum(cell.is_accepted for cell in failed),
+        "untested": sum(cell.is_testable for cell in untested),
+        "could not be tested": sum(not cell.is_testable for cell in untested),
+    }
+    counts = [f"{number} {state}" for state, number in numbers.items() if number]
+    return f"Duties: {', '.join(counts)}." if counts else ""
