@@ -167,6 +167,8 @@ def rules() -> str:
             rule["cost"],
         )
         parts.append(f"## {rule['name']}\n\n{_as_text(' '.join(filter(None, texts)))}\n")
+        if failure := rule.get("settled_by"):
+            parts.append(f"An assessment settles it with the failure `{failure}`.\n")
         for key in ("bad", "good"):
             if rule.get(key):
                 parts.append(

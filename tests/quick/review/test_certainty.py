@@ -169,6 +169,7 @@ def test_a_merge_conflict_is_the_only_finding_in_its_file(cluster, file):
 )
 def test_a_mistake_of_pgbouncer_is_an_error_only_if_it_is_proven(old, new, expected):
     items = review("by host", (POOLER, old, new))
+    items = [item for item in items if item.rule != "host-differs"]
     assert [(item.rule, item.severity) for item in items if item.file.endswith(POOLER)] == expected
 
 

@@ -29,6 +29,9 @@ def findings(directory, file, old, on_db2, on_others=None):
         (PATRONI, "host all all 127.0.0.1/32 scram-sha-256", "host all all 127.0.0.1/32 md5"),
         (HAPROXY, "server 30m", "server 40m"),
         ("keepalived/keepalived.conf", "interval 2", "interval 3"),
+        (PATRONI, SOCKETS, f"{SOCKETS}\n    work_mem: 8MB"),
+        (UNIT, "RestartSec=1", "RestartSec=2"),
+        ("patroni/role-change.sh", "reload", "restart"),
         ("default/etcd", "/etcd/shop", "/etcd/other"),
     ],
 )
@@ -49,6 +52,15 @@ def test_a_value_that_one_host_has_changed_is_reported(tmp_path, change):
 )
 def test_another_spelling_of_a_value_is_not_a_difference(tmp_path, change):
     assert "host-differs" not in findings(tmp_path, *change)
+
+
+def test_a_scram_secret_is_no_password_for_auth_user_even_if_all_hosts_have_it(tmp_path):
+    write_cluster(tmp_path, "by host")
+    for path in tmp_path.glob(f"*/etc/{POOLER}"):
+        path.write_text(f"{path.read_text()}auth_user = finder\n")
+        path.with_name("userlist.txt").write_text('"finder" "SCRAM-SHA-256$4096:c2FsdA==$YQ==:Yg=="\n')
+    errors = [item.rule for item in review_files([str(tmp_path)]) if item.severity == "error"]
+    assert errors == ["pgbouncer-auth-user"] * 3
 
 
 def test_a_line_that_another_rule_reports_is_not_reported_again(tmp_path):
@@ -72,7 +84,7 @@ def test_a_host_that_lacks_the_mistake_of_the_others_is_not_blamed(tmp_path):
     ],
 )
 def test_a_unit_is_read_as_systemd_reads_it(tmp_path, old, new, rules):
-    assert findings(tmp_path, UNIT, old, new) == rules
+    assert findings(tmp_path, UNIT, old, new, new) == rules
 
 
 def test_pgpools_virtual_address_must_suit_its_host(tmp_path):

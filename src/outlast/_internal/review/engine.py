@@ -101,7 +101,18 @@ def item_of(rule: ReviewRule, problem: Problem, deployment: Deployment) -> Revie
         cost=rule.cost.format(**words),
         rule=rule.name,
         is_trade_off=rule.is_trade_off,
+        has_patch=problem.fix is not None,
+        settled_by=rule.settling_failure,
+        duty=rule.duty,
+        hosts=_hosts_of(problem, deployment) if rule.settling_failure else (),
     )
+
+
+def _hosts_of(problem: Problem, deployment: Deployment) -> tuple[str, ...]:
+    """Return the hosts that have a problem's file, and the host of the node that it names."""
+    named = [node.host for node in deployment.nodes if node.label == problem.words.get("node")]
+    hosts = [*deployment.hosts_with(problem.at.file), *map(deployment.addresses.hosts.get, named)]
+    return tuple(dict.fromkeys(filter(None, hosts)))
 
 
 def _rollout(rule: ReviewRule, at: FileSetting) -> list[str]:

@@ -17,6 +17,7 @@ from typing import Literal
 
 from outlast._internal.deployment.formats.settings import Edit, FileSetting
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.results.history.coverage import TOUR
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,6 +93,9 @@ class ReviewRule:
             line, at the end.
         hides_others: Whether a violation makes the other findings in the same file misleading, so that they are
             dropped.
+        settled_by: The failure of an assessment that shows the predicted outage, or "" if no failure can both confirm
+            and refute it.
+        duty: The duty that the mistake breaks, if the tour settles it. Set it instead of ``settled_by``.
     """
 
     name: str
@@ -109,6 +113,13 @@ class ReviewRule:
     compares_files: bool = False
     is_trade_off: bool = False
     hides_others: bool = False
+    settled_by: str = ""
+    duty: str = ""
+
+    @property
+    def settling_failure(self) -> str:
+        """The failure that settles the rule's prediction, as ``--only`` takes it, or ""."""
+        return TOUR if self.duty else self.settled_by
 
     def __call__(self, find: Callable[[Deployment], Iterable[Problem]]) -> RuleCheck:
         """Make a function a check for this rule."""

@@ -33,7 +33,7 @@ def for_attached(failure: FailureMode, names: Mapping[str, str]) -> FailureMode:
         # equivalent here, because the standby replicates from only one node.
         cuts = tuple(replace(entry, params={**entry.params, "peers": "all"}) for entry in drill.timeline)
         drill = replace(drill, timeline=cuts)
-    if any(entry.action == "failover" for entry in drill.timeline):
+    if any(entry.action == "failover" for entry in drill.timeline) and not failure.repeats:
         # Replace forced failovers, which the user's own cluster never allows, with two switchovers. The title names
         # the synchronous standby because a manager in synchronous mode switches over only to that standby.
         moves = tuple(replace(entry, action="switchover", params={}) for entry in drill.timeline[:2])
@@ -67,6 +67,17 @@ def on_lab(drill: DrillSpec, names: Mapping[str, str], first_primary: str, prima
         return replace(entry, on=entry.on and renamed(entry.on), params={**entry.params, **hosts})
 
     return replace(drill, route=None, timeline=tuple(map(adapted, drill.timeline)))
+
+
+def repeat_on_lab(drill: DrillSpec, names: Mapping[str, str], primary: str) -> DrillSpec:
+    """Return the drill of a failure repeated on one host, without its switchover if that host is the primary."""
+    drill = on_lab(drill, names, "", "")
+    if drill.timeline[0].params.get("to") != primary:
+        return drill
+    checks = dict(drill.checks)
+    if changes := checks.get("leader_changes"):
+        checks["leader_changes"] = changes - 1
+    return replace(drill, timeline=drill.timeline[1:], checks=checks)
 
 
 def is_about_one_host(drill: DrillSpec, entry: TimelineEntry, names: Mapping[str, str]) -> bool:

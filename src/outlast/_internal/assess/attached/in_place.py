@@ -303,13 +303,13 @@ def _is_safe(failure: FailureMode) -> bool:
 
     Every step must be a fault or an action in ``_SAFE``, and no step may target all hosts. No workload may set
     ``wal_bytes``, which writes much WAL. A drill with several steps must not be a transient failure (``is_brief``),
-    and its steps must all have the same ``action``.
+    and its steps must all have the same ``action``. A repeat on another host counts as such a sequence.
     """
     steps = failure.drill.timeline
     is_harmful = any((step.fault or step.action) not in _SAFE or step.on == "all" for step in steps)
     writes_much = any("wal_bytes" in load.params for load in failure.drill.workloads())
     is_sequence = len(steps) > 1 and (failure.is_brief or len({step.action for step in steps}) > 1)
-    return not (is_harmful or writes_much or is_sequence)
+    return not (is_harmful or writes_much or is_sequence or failure.repeats)
 
 
 def _with_operator(failure: FailureMode | ExcludedFailure) -> FailureMode | ExcludedFailure:

@@ -9,7 +9,13 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from outlast._internal.assess.attached.drills import for_attached, harshness, is_about_one_host, on_lab
+from outlast._internal.assess.attached.drills import (
+    for_attached,
+    harshness,
+    is_about_one_host,
+    on_lab,
+    repeat_on_lab,
+)
 from outlast._internal.assess.attached.health import healthy_primary
 from outlast._internal.assess.place import AssessedPlace, ExcludedFailure, PlacedRun
 from outlast._internal.base.clock import deadline_ns, now_ns
@@ -162,6 +168,8 @@ class AttachedPlace(AssessedPlace):
 
     def _aimed(self, run: PlacedRun, primary: str) -> DrillSpec:
         """Return a run's drill, retargeted for the current primary. Raises UnavailableError."""
+        if run.failure.repeats:
+            return repeat_on_lab(run.drill, self.names, primary)
         first = self.names.get(run.spec.primary().name, run.spec.primary().name)
         drill = on_lab(run.drill, self.names, first, primary)
         for listed, entry in zip(run.drill.timeline, drill.timeline, strict=True):

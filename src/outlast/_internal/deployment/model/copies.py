@@ -37,28 +37,33 @@ class ComparableSetting(NamedTuple):
     name: tuple[str, ...]
     value: str
 
+    @property
+    def is_seed(self) -> bool:
+        """Whether Patroni reads the setting only to create a cluster, so that most hosts may omit it."""
+        return self.name[0] == "bootstrap"
+
 
 ComparableFile = dict[ComparableSetting, FileSetting]
 
 
-def comparable_files(deployment: Deployment) -> Iterator[list[ComparableFile]]:
-    """Yield, for each kind of file, the normalised files of all hosts. A file that hosts share counts once."""
-    groups: list[list[FileSettings]] = [
-        [node.local.settings for node in deployment.patroni.nodes],
-        [node.files.parameters for node in deployment.patroni.nodes],
-        [server.parameters for server in deployment.plain_servers.values()],
-        [node.settings for node in deployment.repmgr_nodes],
-        [pgpool.settings for pgpool in deployment.pgpools],
-        [member.options for member in deployment.stores.etcd_members],
-        [server.settings for server in deployment.stores.zookeeper_servers],
-        [manager.settings for manager in deployment.vip_managers],
+def comparable_files(deployment: Deployment) -> Iterator[tuple[str, list[ComparableFile]]]:
+    """Yield, for each kind of file, its program and all hosts' normalised files. A shared file counts once."""
+    groups: list[tuple[str, list[FileSettings]]] = [
+        ("patroni", [node.local.settings for node in deployment.patroni.nodes]),
+        ("patroni", [node.files.parameters for node in deployment.patroni.nodes]),
+        ("postgres", [server.parameters for server in deployment.plain_servers.values()]),
+        ("repmgrd", [node.settings for node in deployment.repmgr_nodes]),
+        ("pgpool", [pgpool.settings for pgpool in deployment.pgpools]),
+        ("etcd", [member.options for member in deployment.stores.etcd_members]),
+        ("zookeeper", [server.settings for server in deployment.stores.zookeeper_servers]),
+        ("vip-manager", [manager.settings for manager in deployment.vip_managers]),
     ]
-    for group in groups:
-        yield _distinct(_of_settings(filter(is_known, settings.entries.values())) for settings in group)
-    yield _distinct(_of_hba(node.hba) for node in deployment.nodes)
-    yield _distinct(map(_of_haproxy, deployment.haproxy))
-    yield _distinct(map(_of_pgbouncer, deployment.pgbouncer))
-    yield _distinct(_of_keepalived(keepalived.file.root) for keepalived in deployment.keepalived)
+    for program, group in groups:
+        yield program, _distinct(_of_settings(filter(is_known, file.entries.values())) for file in group)
+    yield "pg_hba", _distinct(_of_hba(node.hba) for node in deployment.nodes)
+    yield "haproxy", _distinct(map(_of_haproxy, deployment.haproxy))
+    yield "pgbouncer", _distinct(map(_of_pgbouncer, deployment.pgbouncer))
+    yield "keepalived", _distinct(_of_keepalived(config.file.root) for config in deployment.keepalived)
 
 
 def _distinct(files: Iterable[ComparableFile]) -> list[ComparableFile]:

@@ -128,6 +128,10 @@ class Deployment:
             return False
         return self.is_placed or path in self.grouped_files
 
+    def hosts_with(self, file: str) -> list[str]:
+        """Return the names of the hosts that have one of the user's files."""
+        return [host.name for host in self.stack.hosts if file in map(host.origin_of, host.files)]
+
     @cached_property
     def services(self) -> list[HostService]:
         """The services of all hosts."""

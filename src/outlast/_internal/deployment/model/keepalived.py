@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import posixpath
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -10,6 +11,7 @@ from ipaddress import ip_interface
 from typing import Final
 
 from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.commands import code_of, invocations
 from outlast._internal.deployment.formats.keepalived import (
     KeepalivedFile,
     KeepalivedStatement,
@@ -32,6 +34,10 @@ _DEFAULTS: Final = {
 PASSWORD_LENGTH: Final = 8
 """The number of characters of ``auth_pass`` that keepalived uses. It ignores the rest."""
 _NUMBER: Final = re.compile(r"[-+]?([0-9]{1,9}(\.[0-9]*)?|\.[0-9]+)")
+_SYSTEM_DIRECTORIES: Final = ("", "/bin", "/sbin", "/usr/bin", "/usr/sbin")
+_ASKS_FOR_ROLE: Final = re.compile(
+    r"/(primary|master|leader|read-write)\b|:8008|is_in_recovery|patronictl|repmgr "
+)
 _NOTIFY: Final = re.compile("notify(_(master|backup|fault|stop|deleted|master_rx_lower_pri))?")
 
 
@@ -234,6 +240,12 @@ class VrrpInstance:
         return [tracked for owner in owners for tracked in self.keepalived.scripts_tracked_by(owner)]
 
     @property
+    def follows_primary(self) -> bool:
+        """Whether a tracked script seems to ask for its node's role, so that the address moves with the primary."""
+        scripts = [tracked.script for tracked in self.tracked_scripts if tracked.script]
+        return any(_ASKS_FOR_ROLE.search(self.keepalived.script_code(script) or "") for script in scripts)
+
+    @property
     def may_track_a_service(self) -> bool:
         """Whether the instance or its sync group tracks a script, process or file, whose failure may move the address.
 
@@ -303,6 +315,20 @@ class KeepalivedConfig:
     @cached_property
     def _positions(self) -> dict[KeepalivedStatement, int]:
         return {statement: position for position, statement in enumerate(self.file.root.block)}
+
+    def script_code(self, script: VrrpScript) -> str | None:
+        """Return a script's command line, followed by the text of the files that it runs.
+
+        Return None if the user did not supply one of those files. System programs do not have to be supplied.
+        """
+        files = self.service.host.files if self.service else {}
+        texts = [script.command.text]
+        for call in invocations(script.command.text):
+            if call.program in files:
+                texts.append(code_of(files[call.program].as_written.text))
+            elif posixpath.dirname(call.program) not in _SYSTEM_DIRECTORIES or call.program.endswith(".sh"):
+                return None
+        return "\n".join(texts)
 
     def scripts_tracked_by(self, owner: KeepalivedStatement) -> Iterator[TrackedScript]:
         """Yield the lines in the ``track_script`` of an instance or a sync group."""

@@ -41,6 +41,9 @@ class FailureMode:
         assumes: A description of what the lab does on the user's behalf in this failure, such as restarting a
             process, or "".
         replaces: The name that the same failure has on a cluster with other settings, or "".
+        repeats: The name of the failure that this one repeats on a host that is set up differently, or "". The
+            drill's last step is that failure, and the earlier steps give the host its role.
+        host: The host on which the failure is repeated, or "".
     """
 
     drill: DrillSpec
@@ -56,6 +59,8 @@ class FailureMode:
     unavoidable: str = ""
     assumes: str = ""
     replaces: str = ""
+    repeats: str = ""
+    host: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

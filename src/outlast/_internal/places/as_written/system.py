@@ -66,6 +66,7 @@ from outlast._internal.places.as_written.running.baseline import (
 )
 from outlast._internal.places.as_written.running.cluster import StackCluster, SwitchableStack
 from outlast._internal.places.as_written.sandbox import hosts, roots
+from outlast._internal.places.as_written.scenarios.differing_hosts import RepeatedFailures
 from outlast._internal.places.as_written.scenarios.failures import StackFailures
 from outlast._internal.places.as_written.section import (
     OWN_BUILDS,
@@ -264,11 +265,14 @@ class AsWrittenSystem(System[StackCluster]):
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
         """Return the failure scenarios that an assessment tests on this cluster."""
-        return tuple(StackFailures(spec).failures())
+        catalog = StackFailures(spec)
+        listed = list(catalog.failures())
+        return (*listed, *RepeatedFailures(catalog, listed).failures)
 
     def untested_failures(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
         """Return what an assessment leaves out."""
-        return tuple(StackFailures(spec).untested())
+        catalog = StackFailures(spec)
+        return (*RepeatedFailures(catalog, list(catalog.failures())).untested, *catalog.untested())
 
     def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
         """Return the remedies to try for a symptom.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Final, Literal
 
 REVIEW_KEY: Final = "review"
@@ -10,6 +10,9 @@ REVIEW_KEY: Final = "review"
 
 A key of the form ``review.RULE`` means that the warnings of the review rule RULE are corrected too.
 """
+SERVES: Final = "serves"
+HANDS_OVER: Final = "hands over"
+"""The duties of any proxy or holder of an address. In the tour's matrix, the program's name precedes them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -24,6 +27,11 @@ class ReviewItem:
         cost: The drawback of applying the correction.
         cluster: The name of the cluster that the file belongs to, or "".
         is_trade_off: Whether the setting is a trade-off that many well-run clusters choose on purpose.
+        has_patch: Whether Outlast can make the correction.
+        settled_by: The failure that confirms or refutes the predicted outage, or "".
+        duty: The duty that is predicted to fail, if that failure is the tour.
+        hosts: The hosts that the prediction is about, as far as they are known.
+        outcome: What an assessment's run of that failure showed, or "".
     """
 
     file: str
@@ -36,6 +44,11 @@ class ReviewItem:
     cost: str = ""
     cluster: str = ""
     is_trade_off: bool = False
+    has_patch: bool = field(default=False, compare=False)
+    settled_by: str = ""
+    duty: str = ""
+    hosts: tuple[str, ...] = field(default=(), compare=False)
+    outcome: Literal["", "confirmed", "refuted"] = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

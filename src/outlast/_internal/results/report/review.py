@@ -71,6 +71,11 @@ def _add_findings(out: Lines, review: Sequence[ReviewItem], said: set[tuple[str,
         if command:  # print the command unwrapped, so that it can be pasted
             out.line((" " * 8, ""), (command.strip(), ""))
         out.prose(sentence(once(item.rule, item.cost)), lead=("   Cost ", "dim"))
+        if item.outcome == "confirmed":
+            out.prose(f"Confirmed by {item.settled_by}.", lead=("   Test ", "dim"))
+        elif item.settled_by and item.severity == "warning":
+            test = f"An assessment settles this with --only {item.settled_by}."
+            out.prose(once(item.rule, test), lead=("   Test ", "dim"))
 
 
 def _add_trade_offs(out: Lines, review: Sequence[ReviewItem]) -> None:

@@ -168,6 +168,7 @@ def _rule(rule: Description) -> dict[str, Rows]:
     return {
         rule["severity"].capitalize(): [
             *rows,
+            ("settled by", rule.get("settled_by", "")),
             ("to ignore it", ignore),
             ("example in", rule.get("files", "")),
         ]

@@ -203,6 +203,8 @@ def describe_rule(name: str) -> Description:
         for key in ("summary", "consequence", "correction", "cost")
     }
     described = {"name": name, "title": rule.title, "severity": rule.severity, **texts, "source": rule.source}
+    if rule.settling_failure:
+        described["settled_by"] = rule.settling_failure
     if example := rule.example:
         described |= {"files": example.files, "bad": dedent(example.bad), "good": dedent(example.good)}
     return described

@@ -63,6 +63,15 @@ def stack_of(spec: ClusterSpec) -> Stack:
     return (known or known_stack(spec)).stack
 
 
+def unpatched_stack(spec: ClusterSpec) -> Stack:
+    """Return a cluster's hosts and their files without the fix that is being tested. Raises ConfigError."""
+    section = facts_of(spec)
+    if not section["patch"]:
+        return stack_of(spec)
+    paths, cluster = section["files"], section.get("cluster")
+    return (recall(paths, {}, cluster) or _read(paths, {}, cluster)).stack
+
+
 def known_stack(spec: ClusterSpec) -> KnownStack:
     """Return a cluster's hosts and their files as they are on disk now. Raises ConfigError.
 

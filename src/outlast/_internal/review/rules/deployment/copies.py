@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from difflib import get_close_matches
 from typing import Final
 
-from outlast._internal.deployment.model.copies import ComparableFile, ComparableSetting, comparable_files
+from outlast._internal.deployment.model.copies import ComparableSetting
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.host_differences import HostComparison, HostCopy
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
-_OWN_KEYS: Final = re.compile(
-    r"state|(wd_)?priority|.*initial.cluster.*|partner_addrs|primary_(conninfo|slot_name)|synchronous_standby_names"
-    r"|lc_(messages|numeric|time)"
-)
-"""Matches the names of the settings that are expected to differ between hosts, or that only format output."""
+_MAY_DIFFER: Final = re.compile(r"synchronous_standby_names|.*/(userlist\.txt|pool_passwd)")
+"""Matches what often differs in sound clusters: each node's standbys, and salted passwords. Other rules check those."""
 _HOSTS_MIN: Final = 3
 _DIFFERENCES_MAX: Final = 20
 """How many of the settings that all other hosts share a file may lack or change, and still count as a copy."""
@@ -24,9 +21,10 @@ _DIFFERENCES_MAX: Final = 20
 
 @ReviewRule(
     name="host-differs",
-    title="One host has another value than all the others",
+    title="One host is set up differently from all the others",
     severity="warning",
-    summary="{key} differs from {other}, on which all other hosts agree",
+    summary="{key} {difference}",
+    usual_words={"difference": "differs from OTHER, on which all other hosts agree"},
     consequence="The cluster can behave differently once this host takes over.",
     correction="Make them agree, unless that is intended.",
     rollout="",
@@ -39,46 +37,70 @@ _DIFFERENCES_MAX: Final = 20
     ),
 )
 def check_copies(deployment: Deployment) -> Iterator[Problem]:
-    """Report a setting whose value differs on one host while all other hosts agree.
+    """Report a setting, a unit or a script that differs on one host while all other hosts agree.
 
     The finding is dropped if another rule reports the same setting on any host.
     """
     if not deployment.is_placed:
         return
-    exempt = _witness_files(deployment)
-    for files in comparable_files(deployment):
-        if len(files) >= _HOSTS_MIN:
-            yield from (problem for problem in _changed_on_one_host(files) if problem.at.file not in exempt)
+    comparison = HostComparison(deployment)
+    for program, copies in comparison.parts:
+        for own in copies:
+            is_witness = own.host in deployment.witness_hosts and program in ("repmgrd", "postgres", "")
+            if len(copies) >= _HOSTS_MIN and not is_witness:
+                others = [copy for copy in copies if copy is not own]
+                yield from _differences(own, others, comparison, is_whole=deployment.stack.is_by_host)
 
 
-def _witness_files(deployment: Deployment) -> set[str]:
-    """Return the repmgr and PostgreSQL files of the hosts that run a repmgr witness.
+def _differences(
+    own: HostCopy, others: Sequence[HostCopy], comparison: HostComparison, *, is_whole: bool
+) -> Iterator[Problem]:
+    """Yield what one host has changed. If its files are known to be complete, also yield what it adds or lacks."""
+    model = others[0]
+    unique = [
+        setting for setting in comparison.only_in(own, model) if not _MAY_DIFFER.fullmatch(setting.name[-1])
+    ]
+    usual = [
+        setting for setting in comparison.only_in(model, own) if not _MAY_DIFFER.fullmatch(setting.name[-1])
+    ]
+    for other in others[1:]:
+        if not unique and not usual:
+            return
+        unshared, disputed = set(comparison.only_in(own, other)), set(comparison.only_in(model, other))
+        unique = [setting for setting in unique if setting in unshared]
+        usual = [setting for setting in usual if setting not in disputed]
+    if len(usual) > _DIFFERENCES_MAX:
+        return
+    for setting in usual:
+        at = model.settings[setting]
+        if changed := _counterpart(setting, unique):
+            place = f"{at.file}:{at.line}" if at.line else at.file or "the default"
+            words = {
+                "key": own.label(changed),
+                "difference": f"differs from {place}, on which all other hosts agree",
+            }
+            lines = [own.settings[changed], *(other.settings.get(setting, at) for other in others)]
+            yield Problem(own.settings[changed], words, unless_reported=lines)
+    if is_whole:
+        yield from _unmatched(model, usual, [own], f"is missing on {own.host}, but all other hosts have it")
+        yield from _unmatched(own, unique, others, f"exists only on {own.host}")
 
-    These files may differ, because a witness holds no data and is never promoted.
-    """
-    return {
-        read.file.origin
-        for read in deployment.program_files
-        if read.host.name in deployment.witness_hosts and read.kind in ("repmgr", "postgresql")
-    }
 
-
-def _changed_on_one_host(files: Sequence[ComparableFile]) -> Iterator[Problem]:
-    counts = Counter(setting for file in files for setting in file)
-    usual = [setting for setting, count in counts.items() if count == len(files) - 1]
-    for own in files:
-        lacking = [setting for setting in usual if setting not in own]
-        if len(lacking) > _DIFFERENCES_MAX:
-            continue
-        unique = [
-            setting for setting in own if counts[setting] == 1 and not _OWN_KEYS.fullmatch(setting.name[-1])
-        ]
-        for setting in lacking:
-            others = [file[setting] for file in files if file is not own]
-            if others[0].file and (changed := _counterpart(setting, unique)):
-                name = own[changed].key or " ".join(filter(None, changed.name))
-                words = {"key": name, "other": f"{others[0].file}:{others[0].line}"}
-                yield Problem(own[changed], words, unless_reported=[own[changed], *others])
+def _unmatched(
+    copy: HostCopy, settings: Sequence[ComparableSetting], others: Sequence[HostCopy], difference: str
+) -> Iterator[Problem]:
+    """Yield one problem for the ``settings`` of ``copy`` whose names ``others`` lack. Tags state a host's role."""
+    names = {setting.name for other in others for setting in other.settings}
+    unmatched = [
+        setting
+        for setting in settings
+        if setting.name not in names and not setting.is_seed and setting.name[0] != "tags"
+    ]
+    if unmatched:
+        first, *rest = unmatched
+        key = f"{copy.label(first)} (with {len(rest)} more)" if rest else copy.label(first)
+        lines = [copy.settings[setting] for setting in unmatched]
+        yield Problem(lines[0], {"key": key, "difference": difference}, unless_reported=lines)
 
 
 def _counterpart(usual: ComparableSetting, unique: Sequence[ComparableSetting]) -> ComparableSetting | None:

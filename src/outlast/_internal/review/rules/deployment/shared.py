@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from outlast._internal.results.history.coverage import TAKES_OVER
 from outlast._internal.review.rule import ReviewRule, RuleExample
 
 BLOCKED_WRITES: Final = (
@@ -91,6 +92,7 @@ LISTEN_ADDRESS: Final = ReviewRule(
         cluster="patroni", files="db3.yml", bad="listen: 127.0.0.1:5432", good="listen: 10.0.0.3:5432"
     ),
     needs_restart=True,
+    duty=TAKES_OVER,
 )
 
 NO_SPARE_SYNC_STANDBY: Final = ReviewRule(

@@ -303,6 +303,7 @@ _REQUIRES_STORE: Final = ReviewRule(
         bad="[Unit]\nRequires=etcd.service",
         good="[Unit]\nWants=etcd.service\nAfter=etcd.service",
     ),
+    settled_by="etcd-stop",
 )
 
 
@@ -323,6 +324,7 @@ def check_requirements(deployment: Deployment) -> Iterator[Problem]:
         bad="[Unit]\nBindsTo=etcd.service",
         good="[Unit]\nWants=etcd.service\nAfter=etcd.service",
     ),
+    settled_by="etcd-stop",
 )
 def check_bindings(deployment: Deployment) -> Iterator[Problem]:
     """Report a Patroni unit that is tied to the DCS by ``BindsTo`` or ``PartOf``.

@@ -140,6 +140,7 @@ def check_commit_is_flushed(server: ServerParameters) -> Iterator[Problem]:
         good="synchronous_standby_names = 'ANY 1 (*)'\nsynchronous_commit = remote_apply\n"
         "max_standby_streaming_delay = 3s",
     ),
+    settled_by="reader-blocks-commits",
 )
 @each_server
 def check_commit_waits_for_readers(server: ServerParameters) -> Iterator[Problem]:

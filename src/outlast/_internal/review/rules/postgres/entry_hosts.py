@@ -15,6 +15,7 @@ from outlast._internal.deployment.model.admission import asks_for_password
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.haproxy import HaproxyConfig, setting_at
 from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig, PooledDatabase
+from outlast._internal.results.history.review import SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _POOLERS: Final = "*/etc/pgbouncer/pgbouncer.ini"
@@ -90,6 +91,7 @@ def _routes_of(host: str, address: str, deployment: Deployment) -> Iterator[Entr
         good="listen primary\n    bind 192.0.2.100:5000\n    option httpchk GET /primary",
     ),
     compares_files=True,
+    duty=SERVES,
 )
 def check_entry_routes(deployment: Deployment) -> Iterator[Problem]:
     """Report a port that leads to a standby on one host, but to the primary on another with the same virtual IP.
@@ -133,6 +135,7 @@ def check_entry_routes(deployment: Deployment) -> Iterator[Problem]:
             ("*/etc/haproxy/haproxy.cfg", "192.0.2.100:5000", "*:5000"),
         ],
     ),
+    duty=SERVES,
 )
 def check_entry_poolers(deployment: Deployment) -> Iterator[Problem]:
     """Report a host that lacks PgBouncer on a port where all other hosts with the same virtual IP run it.
@@ -159,12 +162,13 @@ def _pooled_write_ports(host: str, address: str, deployment: Deployment) -> set[
 
 @ReviewRule(
     name="pgbouncer-auth-user",
-    title="The PgBouncers have different passwords for auth_user",
+    title="A PgBouncer has no usable password for auth_user",
     severity="error",
-    summary="This file {problem} {user}, which is PgBouncer's auth_user, unlike {other}",
+    summary="This file {problem} {user}, which is PgBouncer's auth_user{unlike}",
+    usual_words={"unlike": ""},
     consequence="Where it is wrong, PgBouncer cannot look up passwords, and refuses every user that the file lacks.",
-    correction="Put the role's current password into the file on every host.",
-    source="pgbouncer(5), auth_user and auth_query",
+    correction="Put the role's current password into the file on every host. A SCRAM secret will not do.",
+    source="pgbouncer(5), auth_user, auth_query and the format of the authentication file",
     example=RuleExample(
         cluster="by host",
         files="db3/etc/pgbouncer/userlist.txt",
@@ -177,13 +181,19 @@ def _pooled_write_ports(host: str, address: str, deployment: Deployment) -> set[
 def check_auth_users(deployment: Deployment) -> Iterator[Problem]:
     """Report an auth file that lacks ``auth_user``, or whose password for it is not the most common one.
 
-    A plain password is compared only with a plain password, and an MD5 hash only with an MD5 hash. SCRAM secrets
-    are never compared, because different salts give different secrets for the same password.
+    A plain password is compared only with a plain password, and an MD5 hash only with an MD5 hash. A SCRAM secret
+    is wrong even if all hosts have it: PgBouncer can log in with one only after a client has logged in as that user.
     """
     for pooler in deployment.pgbouncer:
         for database in pooler.databases.values():
             user = pooler.auth_user_of(database)
             if not user or pooler.auth_file is None or "password" in database.options:
+                continue
+            at, own = FileSetting("pgbouncer", pooler.auth_file.file), pooler.listed_users.get(user)
+            is_certain = _needs_password(pooler, database, deployment)
+            if own is not None and secret_form(own) == "SCRAM-":
+                if is_certain:
+                    yield Problem(at, {"problem": "has only a SCRAM secret for", "user": user})
                 continue
             secrets = {
                 other.auth_file.file: other.listed_users[user]
@@ -192,15 +202,12 @@ def check_auth_users(deployment: Deployment) -> Iterator[Problem]:
             }
             if not secrets:
                 continue
-            usual, own = Counter(secrets.values()).most_common(1)[0][0], pooler.listed_users.get(user)
-            if own is None or (own != usual and secret_form(own) == secret_form(usual) != "SCRAM-"):
-                words = {
-                    "problem": "lacks" if own is None else "has another password for",
-                    "user": user,
-                    "other": next(file for file, secret in secrets.items() if secret == usual),
-                }
-                is_certain = _needs_password(pooler, database, deployment)
-                yield Problem(FileSetting("pgbouncer", pooler.auth_file.file), words, is_certain=is_certain)
+            usual = Counter(secrets.values()).most_common(1)[0][0]
+            if own is None or (own != usual and secret_form(own) == secret_form(usual)):
+                model = next(file for file, secret in secrets.items() if secret == usual)
+                problem = "lacks" if own is None else "has another password for"
+                words = {"problem": problem, "user": user, "unlike": f", unlike {model}"}
+                yield Problem(at, words, is_certain=is_certain)
 
 
 def _needs_password(pooler: PgbouncerConfig, database: PooledDatabase, deployment: Deployment) -> bool:

@@ -15,6 +15,7 @@ from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.parameters import ServerParameters
 from outlast._internal.deployment.model.patroni import PatroniNode
 from outlast._internal.deployment.settings import dig
+from outlast._internal.results.history.coverage import FOLLOWS, REJOINS, TAKES_OVER
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.subjects import each_node
 
@@ -128,6 +129,7 @@ HBA_REPLICATION: Final = ReviewRule(
         good="host replication repmgr 10.0.0.0/24 md5",
     ),
     compares_files=True,
+    duty=FOLLOWS,
 )
 
 
@@ -152,6 +154,7 @@ def check_replication_login(deployment: Deployment) -> Iterator[Problem]:
         good="    - host all all 10.0.0.0/24 scram-sha-256",
     ),
     compares_files=True,
+    duty=REJOINS,
 )
 def check_rewind_login(deployment: Deployment) -> Iterator[Problem]:
     """Report pg_hba rules that refuse pg_rewind, which makes an ordinary connection to the new primary."""
@@ -173,6 +176,7 @@ def check_rewind_login(deployment: Deployment) -> Iterator[Problem]:
         good="host all all 10.0.0.0/24 md5",
     ),
     compares_files=True,
+    duty=FOLLOWS,
 )
 def check_manager_login(deployment: Deployment) -> Iterator[Problem]:
     """Report pg_hba rules that refuse the manager, such as repmgrd, when it connects to the other nodes."""
@@ -193,6 +197,7 @@ def check_manager_login(deployment: Deployment) -> Iterator[Problem]:
         bad="host all all 127.0.0.1/32 md5",
         good="host all all 10.0.0.0/24 md5",
     ),
+    duty=TAKES_OVER,
 )
 def check_clients(deployment: Deployment) -> Iterator[Problem]:
     """Report pg_hba rules that admit no remote clients, unless there is a PgBouncer, which may connect locally."""

@@ -12,6 +12,7 @@ from outlast._internal.deployment.formats.keepalived import with_argument, with_
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.keepalived import VrrpInstance, number_of
+from outlast._internal.results.history.review import SERVES
 from outlast._internal.review.comparing import differing, misspelt
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import MISSPELT_KEY
@@ -178,6 +179,7 @@ def check_lone_addresses(deployment: Deployment) -> Iterator[Problem]:
         good="        192.0.2.100/24",
     ),
     compares_files=True,
+    duty=SERVES,
 )
 def check_missing_addresses(deployment: Deployment) -> Iterator[Problem]:
     """Report an instance that lacks one of its peers' addresses, unless another instance on the same host has it."""

@@ -2,23 +2,21 @@
 
 from __future__ import annotations
 
-import posixpath
 import re
 from collections.abc import Iterator
 from functools import partial
 from typing import Final
 
-from outlast._internal.deployment.commands import code_of, invocations
 from outlast._internal.deployment.formats.keepalived import with_block_above
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.keepalived import (
     OWNER_PRIORITY,
-    KeepalivedConfig,
     TrackedScript,
     VrrpInstance,
     VrrpScript,
     number_of,
 )
+from outlast._internal.results.history.review import HANDS_OVER, SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _FILES: Final = "*/etc/keepalived/keepalived.conf"
@@ -32,7 +30,6 @@ vrrp_sync_group all {
 """
 _STAYS: Final = "The virtual address stays on a host whose service has failed."
 _SLOW_S: Final = 10
-_SYSTEM_DIRECTORIES: Final = ("", "/bin", "/sbin", "/usr/bin", "/usr/sbin")
 _ALWAYS_SUCCEEDS: Final = re.compile(r"(\S*/)?true|exit 0|.*\|\| *true'?")
 _STOPS_KEEPALIVED: Final = re.compile(
     r"(kill(all)?|stop)\b[^\n;&|]*\bkeepalived(?!/)|keepalived(\.service)? +stop"
@@ -59,6 +56,7 @@ def _scripts(deployment: Deployment) -> list[VrrpScript]:
         bad="    track_script {\n    }",
         good="    track_script {\n        haproxy_alive\n    }",
     ),
+    duty=HANDS_OVER,
 )
 def check_tracking(deployment: Deployment) -> Iterator[Problem]:
     """Report an instance that tracks no service, so that its address stays on a host whose service has failed."""
@@ -81,6 +79,7 @@ def check_tracking(deployment: Deployment) -> Iterator[Problem]:
         bad="    track_script {\n        haproxy_running",
         good="    track_script {\n        haproxy_alive",
     ),
+    duty=HANDS_OVER,
 )
 def check_script_names(deployment: Deployment) -> Iterator[Problem]:
     """Report a tracked script that is not defined. keepalived ignores it and keeps running."""
@@ -101,6 +100,7 @@ def check_script_names(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(
         cluster="by host", files=_FILES, bad=_GROUP + _SCRIPT, good=_SCRIPT + _GROUP, replaces=_SCRIPT
     ),
+    duty=HANDS_OVER,
 )
 def check_script_order(deployment: Deployment) -> Iterator[Problem]:
     """Report a script that is tracked before it is defined. keepalived resolves the name as it reads the line."""
@@ -130,6 +130,7 @@ def check_script_order(deployment: Deployment) -> Iterator[Problem]:
         cluster="by host", files=_FILES, bad="    interval 2\n    weight -10", good="    interval 2"
     ),
     compares_files=True,
+    duty=HANDS_OVER,
 )
 def check_weights(deployment: Deployment) -> Iterator[Problem]:
     """Report a weighted script whose failure would not move the virtual address.
@@ -142,7 +143,7 @@ def check_weights(deployment: Deployment) -> Iterator[Problem]:
         for tracked in instance.tracked_scripts:
             if not others or not tracked.script or tracked.is_defined_late or not number_of(tracked.weight):
                 continue
-            code = _code(instance.keepalived, tracked.script)
+            code = instance.keepalived.script_code(tracked.script)
             if code is not None and _STOPS_KEEPALIVED.search(code):
                 continue
             # The finding is uncertain if several scripts are tracked, because their weights may be meant to add up.
@@ -193,21 +194,6 @@ def _priority_after_failure(instance: VrrpInstance, failed: TrackedScript) -> fl
     return max(1, min(_total_priority(instance) - abs(number_of(failed.weight)), OWNER_PRIORITY - 1))
 
 
-def _code(keepalived: KeepalivedConfig, script: VrrpScript) -> str | None:
-    """Return a script's command line, followed by the text of the files that it runs.
-
-    Return None if the user did not supply one of those files. System programs do not have to be supplied.
-    """
-    files = keepalived.service.host.files if keepalived.service else {}
-    texts = [script.command.text]
-    for call in invocations(script.command.text):
-        if call.program in files:
-            texts.append(code_of(files[call.program].as_written.text))
-        elif posixpath.dirname(call.program) not in _SYSTEM_DIRECTORIES or call.program.endswith(".sh"):
-            return None
-    return "\n".join(texts)
-
-
 @ReviewRule(
     name="keepalived-idle-script",
     title="keepalived's check always succeeds",
@@ -217,6 +203,7 @@ def _code(keepalived: KeepalivedConfig, script: VrrpScript) -> str | None:
     correction="Use a script that checks the service.",
     source="keepalived.conf(5), vrrp_script: only the exit status counts",
     example=RuleExample(cluster="by host", files=_FILES, bad='    script "/bin/true"', good=_SCRIPT_LINE),
+    duty=HANDS_OVER,
 )
 def check_idle_scripts(deployment: Deployment) -> Iterator[Problem]:
     """Report a check script that always succeeds."""
@@ -240,6 +227,7 @@ def check_idle_scripts(deployment: Deployment) -> Iterator[Problem]:
         good='    script "/usr/bin/curl -s --fail http://localhost:8008/primary"',
         replaces=_SCRIPT_LINE,
     ),
+    duty=SERVES,
 )
 def check_roles(deployment: Deployment) -> Iterator[Problem]:
     """Report a check of Patroni's API on port 8008 that a standby passes too.

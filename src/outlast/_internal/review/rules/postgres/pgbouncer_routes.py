@@ -15,6 +15,7 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.haproxy import HaproxyConfig
 from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig, PooledDatabase
+from outlast._internal.results.history.review import SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.postgres.haproxy.nodes import candidates, is_main
 
@@ -195,6 +196,7 @@ def check_fixed_hosts(deployment: Deployment) -> Iterator[Problem]:
         good=_DATABASE,
     ),
     compares_files=True,
+    duty=SERVES,
 )
 def check_ports(deployment: Deployment) -> Iterator[Problem]:
     """Report a database entry for localhost whose port is not that of the local node or HAProxy.
@@ -235,6 +237,7 @@ def _uses_node_port(pooler: PgbouncerConfig, deployment: Deployment) -> bool:
         good="listen_addr = 192.0.2.13",
     ),
     compares_files=True,
+    duty=SERVES,
 )
 def check_listen_addresses(deployment: Deployment) -> Iterator[Problem]:
     """Report a PgBouncer that does not listen where other hosts connect.

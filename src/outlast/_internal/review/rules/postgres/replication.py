@@ -10,6 +10,7 @@ from typing import Final
 from outlast._internal.deployment.formats.unknown import is_known, skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.parameters import ServerParameters
+from outlast._internal.results.history.coverage import FOLLOWS
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.subjects import each_server
 
@@ -232,6 +233,7 @@ def check_no_slot_limit(server: ServerParameters) -> Iterator[Problem]:
         good="max_connections = 100",
     ),
     needs_restart=True,
+    duty=FOLLOWS,
 )
 def check_standby_limits(deployment: Deployment) -> Iterator[Problem]:
     """Report a limit that is lower on one node than on another. Patroni is skipped, as it keeps the values equal."""
@@ -311,6 +313,7 @@ def check_apply_delay(deployment: Deployment) -> Iterator[Problem]:
         good="recovery_target_timeline = 'latest'",
     ),
     needs_restart=True,
+    duty=FOLLOWS,
 )
 @each_server
 def check_timeline(server: ServerParameters) -> Iterator[Problem]:

@@ -159,6 +159,7 @@ def check_short_statement_timeout(deployment: Deployment) -> Iterator[Problem]:
         bad="max_standby_streaming_delay = -1",
         good="max_standby_streaming_delay = 5s",
     ),
+    settled_by="reader-blocks-promotion",
 )
 def check_streaming_delay(deployment: Deployment) -> Iterator[Problem]:
     """Report a long ``max_standby_streaming_delay``.

@@ -64,6 +64,7 @@ def _is_restarted(pooler: PgbouncerConfig) -> bool:
         given=[(f"db1/{_DROP_IN}", "", _RESTARTS), (f"db2/{_DROP_IN}", "", _RESTARTS)],
     ),
     compares_files=True,
+    settled_by="pgbouncer-kill",
 )
 def check_restarts(deployment: Deployment) -> Iterator[Problem]:
     """Report a host on which systemd does not restart PgBouncer, if systemd does restart it on another host.

@@ -13,6 +13,7 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni import PatroniNode
 from outlast._internal.deployment.model.patroni_dynamic import PatroniDynamicConfig
 from outlast._internal.deployment.patroni_releases import DYNAMIC_SETTINGS
+from outlast._internal.results.history.coverage import TAKES_OVER
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import (
     NEVER_PROMOTED,
@@ -35,6 +36,7 @@ from outlast._internal.systems.patroni.rules.examples import (
     rollout="In a running cluster, run patronictl resume.",
     source="Patroni's ha.py, is_healthiest_node",
     example=dynamic_example("    pause: true", "    pause: false"),
+    settled_by="primary-power-off",
 )
 @each_dynamic
 def check_pause(dynamic: PatroniDynamicConfig) -> Iterator[Problem]:
@@ -162,6 +164,7 @@ def check_quoted_tags(deployment: Deployment) -> Iterator[Problem]:
     correction="Correct or remove the command.",
     source="Patroni's postgresql/__init__.py, _pre_promote",
     example=node_example("  pre_promote: /bin/false", "  pre_promote: /usr/local/bin/fence"),
+    duty=TAKES_OVER,
 )
 @each_patroni
 def check_pre_promote(node: PatroniNode) -> Iterator[Problem]:

@@ -17,6 +17,7 @@ from outlast._internal.deployment.model.patroni_dynamic import (
     PatroniDynamicConfig,
     accepts_parameter,
 )
+from outlast._internal.results.history.coverage import REJOINS
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.subjects import each_dynamic, each_patroni, known_to
 from outlast._internal.systems.patroni.rules.examples import (
@@ -70,6 +71,7 @@ def _reclones(node: PatroniNode) -> bool:
     example=RuleExample(
         cluster="patroni", files="db*.yml", bad="      use_pg_rewind: false", good="      use_pg_rewind: true"
     ),
+    duty=REJOINS,
 )
 @each_patroni
 def check_rewind(node: PatroniNode) -> Iterator[Problem]:
@@ -105,6 +107,7 @@ def _cannot_rewind(node: PatroniNode) -> bool:
     source="Patroni's postgresql/rewind.py, configuration_allows_rewind",
     example=_parameter_example('wal_log_hints: "off"', 'wal_log_hints: "on"'),
     needs_restart=True,
+    duty=REJOINS,
 )
 def check_rewind_requirements(deployment: Deployment) -> Iterator[Problem]:
     """Report a node that relies on pg_rewind without ``wal_log_hints`` or data checksums.

@@ -10,6 +10,7 @@ from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.formats.yaml import YamlLimitError
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni_local import PatroniLocalConfig
+from outlast._internal.results.history.review import SERVES
 from outlast._internal.review.comparing import repeated
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import DUPLICATE_IDENTITY, SYNTAX
@@ -66,6 +67,7 @@ def check_values_differ(deployment: Deployment) -> Iterator[Problem]:
         given=[("vip-manager.yml", "", "ip: 10.0.0.9\ntrigger-value: db1")],
     ),
     compares_files=True,
+    duty=SERVES,
 )
 def check_key(deployment: Deployment) -> Iterator[Problem]:
     """Report a ``trigger-key`` that is not Patroni's leader key.
@@ -105,6 +107,7 @@ def check_key(deployment: Deployment) -> Iterator[Problem]:
         given=[("vip-manager.yml", "", "ip: 10.0.0.9\ntrigger-key: /service/shop/leader")],
     ),
     compares_files=True,
+    duty=SERVES,
 )
 def check_value(deployment: Deployment) -> Iterator[Problem]:
     """Report a ``trigger-value`` that matches no node name. The leader key holds the leader's name."""

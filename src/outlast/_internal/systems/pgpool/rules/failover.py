@@ -9,6 +9,7 @@ from typing import Final
 from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pgpool import PgpoolBackend, PgpoolInstance
+from outlast._internal.results.history.coverage import FOLLOWS
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.subjects import each_pgpool, for_each, known_to
 
@@ -46,6 +47,7 @@ def _checked_backends(deployment: Deployment) -> list[PgpoolBackend]:
     cost="A failed login, or a stall that outlasts the retries, then detaches a healthy server.",
     source="Pgpool-II's health_check.c, do_health_check_child; the default in pool_config_variables.c",
     example=RuleExample(cluster="pgpool", files="pgpool.conf", bad="health_check_period = 0", good=_PERIOD),
+    settled_by="primary-power-off",
 )
 @for_each(promoting)
 def check_health_checks(pgpool: PgpoolInstance) -> Iterator[Problem]:
@@ -161,6 +163,7 @@ def check_retry_time(deployment: Deployment) -> Iterator[Problem]:
     cost="With asynchronous replication, an automatic failover can lose commits.",
     source="Pgpool-II's pgpool_main.c, trigger_failover_command",
     example=RuleExample(cluster="pgpool", files="pgpool.conf", bad="failover_command = ''", good=_FAILOVER),
+    settled_by="primary-power-off",
 )
 def check_failover_command(deployment: Deployment) -> Iterator[Problem]:
     """Report a missing ``failover_command``, without which Pgpool-II only detaches a failed primary."""
@@ -216,6 +219,7 @@ def check_one_manager(deployment: Deployment) -> Iterator[Problem]:
         good="failover_command = '/etc/failover.sh %d %P %H'",
         replaces=_FAILOVER,
     ),
+    settled_by="primary-power-off",
 )
 @for_each(promoting)
 def check_successor(pgpool: PgpoolInstance) -> Iterator[Problem]:
@@ -244,6 +248,7 @@ def check_successor(pgpool: PgpoolInstance) -> Iterator[Problem]:
         bad="follow_primary_command = ''",
         good="follow_primary_command = '/etc/follow_primary.sh %d %h %H'",
     ),
+    duty=FOLLOWS,
 )
 @for_each(promoting)
 def check_follow_command(pgpool: PgpoolInstance) -> Iterator[Problem]:

@@ -12,6 +12,7 @@ from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.conf_files import assignments
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pgpool import PgpoolBackend, PgpoolInstance
+from outlast._internal.results.history.review import SERVES
 from outlast._internal.review.comparing import misspelt, repeated
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import MISSPELT_KEY
@@ -134,6 +135,7 @@ def _rival_hosts(lines: Sequence[FileSetting], file: str) -> list[FileSetting]:
         good="backend_hostname2 = '10.0.0.3'",
         given=[("pgpool.conf", "", "backend_hostname0 = '10.0.0.1'\nbackend_hostname1 = '10.0.0.2'")],
     ),
+    duty=SERVES,
 )
 def check_all_backends(deployment: Deployment) -> Iterator[Problem]:
     """Report a pgpool.conf that lists fewer backends than the cluster has nodes that can become the primary.
@@ -160,6 +162,7 @@ def check_all_backends(deployment: Deployment) -> Iterator[Problem]:
         bad="listen_addresses = 'localhost'",
         good="listen_addresses = '*'",
     ),
+    duty=SERVES,
 )
 def check_listener(deployment: Deployment) -> Iterator[Problem]:
     """Report a ``listen_addresses`` that is only localhost, or empty, which leaves only the Unix socket."""

@@ -11,6 +11,7 @@ from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.formats.unknown import is_known
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.repmgr import RepmgrNode
+from outlast._internal.results.history.coverage import FOLLOWS, TAKES_OVER
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.subjects import each_repmgr, known_to
 
@@ -90,6 +91,7 @@ def check_follow_is_set(node: RepmgrNode) -> Iterator[Problem]:
         bad="promote_command='repmgr standby promote --dry-run'",
         good=_PROMOTE,
     ),
+    duty=TAKES_OVER,
 )
 @each_repmgr
 def check_promote_acts(node: RepmgrNode) -> Iterator[Problem]:
@@ -112,6 +114,7 @@ def check_promote_acts(node: RepmgrNode) -> Iterator[Problem]:
     example=RuleExample(
         cluster="repmgr", files="repmgr2.conf", bad="follow_command='/bin/true'", good=_FOLLOW
     ),
+    duty=FOLLOWS,
 )
 def check_follow_acts(deployment: Deployment) -> Iterator[Problem]:
     """Report a ``follow_command`` that does nothing, so that the standby would not follow a new primary."""
@@ -131,6 +134,7 @@ def check_follow_acts(deployment: Deployment) -> Iterator[Problem]:
     example=RuleExample(
         cluster="repmgr", files="repmgr2.conf", bad="follow_command='repmgr standby promote'", good=_FOLLOW
     ),
+    duty=FOLLOWS,
 )
 def check_follow_does_not_promote(deployment: Deployment) -> Iterator[Problem]:
     """Report a ``follow_command`` that promotes the node. The standbys that lose an election run this command."""
@@ -207,6 +211,7 @@ def check_follow_target(deployment: Deployment) -> Iterator[Problem]:
         bad="failover_validation_command='/bin/false'",
         good="failover_validation_command='/usr/local/bin/may-promote %n'",
     ),
+    duty=TAKES_OVER,
 )
 @each_repmgr
 def check_validation(node: RepmgrNode) -> Iterator[Problem]:

@@ -346,6 +346,7 @@ def check_fencing(deployment: Deployment) -> Iterator[Problem]:
         bad=f"{_FENCE}\nchild_nodes_connected_min_count=2",
         good=f"{_FENCE}\nchild_nodes_connected_min_count=1",
     ),
+    settled_by="standby-power-off",
 )
 def check_fencing_threshold(deployment: Deployment) -> Iterator[Problem]:
     """Report a fencing command that runs as soon as a single standby disconnects from the primary."""

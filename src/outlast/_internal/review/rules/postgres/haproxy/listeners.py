@@ -19,6 +19,7 @@ from outlast._internal.deployment.model.haproxy import (
     routes_of,
     setting_at,
 )
+from outlast._internal.results.history.review import SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.postgres.haproxy.outcomes import for_each_haproxy
 
@@ -68,6 +69,7 @@ def check_proxy_count(deployment: Deployment) -> Iterator[Problem]:
         good="    bind 192.0.2.100:5000",
     ),
     compares_files=True,
+    duty=SERVES,
 )
 def check_missing_ports(deployment: Deployment) -> Iterator[Problem]:
     """Report an HAProxy that lacks a port which at least half of the proxies behind the same virtual address bind."""
@@ -247,6 +249,7 @@ def check_local(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Prob
         bad="net.ipv4.ip_nonlocal_bind = 0",
         good="net.ipv4.ip_nonlocal_bind = 1",
     ),
+    duty=SERVES,
 )
 @for_each_haproxy
 def check_nonlocal_bind(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:

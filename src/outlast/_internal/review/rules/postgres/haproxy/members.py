@@ -18,6 +18,7 @@ from outlast._internal.deployment.model.haproxy import HaproxyBackend, HaproxyCo
 from outlast._internal.deployment.model.neighbours import NeighbourCluster
 from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig
+from outlast._internal.results.history.review import SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.postgres.haproxy.nodes import (
     candidates,
@@ -115,6 +116,7 @@ def _is_disputed(
         cluster="patroni", files="haproxy.cfg", bad="  # no server for db3", good=_THIRD_SERVER
     ),
     compares_files=True,
+    duty=SERVES,
 )
 @for_each_haproxy
 def check_missing_servers(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
@@ -187,6 +189,7 @@ def check_unknown_servers(haproxy: HaproxyConfig, deployment: Deployment) -> Ite
         good=_THIRD_SERVER,
     ),
     compares_files=True,
+    duty=SERVES,
 )
 @for_each_haproxy
 def check_addresses(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
@@ -289,6 +292,7 @@ def check_writes_are_taken(haproxy: HaproxyConfig, deployment: Deployment) -> It
         good=_THIRD_SERVER,
     ),
     compares_files=True,
+    duty=SERVES,
 )
 @for_each_haproxy
 def check_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
@@ -302,9 +306,10 @@ def check_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Prob
             continue
         if _missed_pooler(backend, server, haproxy, deployment):
             continue
-        fix = replace_text(server.at, f":{server.port}", f":{node.port}", start=2)
+        port = next((other.port for other in backend.servers if other.port in poolers), node.port)
+        fix = replace_text(server.at, f":{server.port}", f":{port}", start=2)
         is_certain = server.is_certain and any(other.port == node.port for other in backend.servers)
-        yield Problem(setting_at(server.at), {"node": node.label, "port": node.port}, fix, is_certain)
+        yield Problem(setting_at(server.at), {"node": node.label, "port": port}, fix, is_certain)
 
 
 def _missed_pooler(
@@ -352,6 +357,7 @@ def _file_of(pooler: PgbouncerConfig) -> str:
         good="  server db3 db3:6432 check port 8008",
     ),
     compares_files=True,
+    duty=SERVES,
 )
 @for_each_haproxy
 def check_pooler_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
@@ -385,6 +391,7 @@ def check_pooler_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterat
         cluster="patroni", files="haproxy.cfg", bad=f"{_THIRD_SERVER} disabled", good=_THIRD_SERVER
     ),
     compares_files=True,
+    duty=SERVES,
 )
 @for_each_haproxy
 def check_disabled(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
@@ -412,6 +419,7 @@ def check_disabled(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[P
         cluster="patroni", files="haproxy.cfg", bad=f"{_THIRD_SERVER} send-proxy", good=_THIRD_SERVER
     ),
     compares_files=True,
+    duty=SERVES,
 )
 @for_each_haproxy
 def check_protocol(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:

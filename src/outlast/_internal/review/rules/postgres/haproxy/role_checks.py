@@ -11,6 +11,7 @@ from outlast._internal.deployment.formats.haproxy.editor import add_to_section, 
 from outlast._internal.deployment.formats.haproxy.sections import Line
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.haproxy import HaproxyBackend, HaproxyConfig, setting_at
+from outlast._internal.results.history.review import SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.postgres.haproxy.nodes import is_main, node_of
 from outlast._internal.review.rules.postgres.haproxy.outcomes import for_each_haproxy
@@ -129,6 +130,7 @@ def _wrong_request(backend: HaproxyBackend) -> Line | None:
         bad="  option httpchk GET /replica",
         good="  option httpchk GET /primary",
     ),
+    duty=SERVES,
 )
 @for_each_haproxy
 def check_endpoint(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
@@ -230,6 +232,7 @@ def _asking_for_primary(haproxy: HaproxyConfig) -> list[HaproxyBackend]:
         bad="  http-check expect status 200,503",
         good="  http-check expect status 200",
     ),
+    duty=SERVES,
 )
 @for_each_haproxy
 def check_status(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
@@ -258,6 +261,7 @@ def check_status(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Pro
         bad="  http-check expect string running",
         good="  http-check expect status 200",
     ),
+    duty=SERVES,
 )
 @for_each_haproxy
 def check_expected_text(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:

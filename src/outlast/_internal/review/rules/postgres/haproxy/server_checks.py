@@ -11,6 +11,7 @@ from outlast._internal.deployment.formats.haproxy.words import seconds_of
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.haproxy import CheckTiming, HaproxyBackend, HaproxyConfig, setting_at
 from outlast._internal.deployment.model.nodes import DatabaseNode
+from outlast._internal.results.history.review import SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.postgres.haproxy.nodes import candidates
 from outlast._internal.review.rules.postgres.haproxy.outcomes import for_each_haproxy
@@ -38,6 +39,7 @@ def _is_monitored(server: Server) -> bool:
     example=RuleExample(
         cluster="patroni", files="haproxy.cfg", bad="  server db3 10.0.0.3:5432 port 8008", good=_THIRD_SERVER
     ),
+    duty=SERVES,
 )
 @for_each_haproxy
 def check_unchecked(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
@@ -68,6 +70,7 @@ def check_unchecked(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[
     example=RuleExample(
         cluster="patroni", files="haproxy.cfg", bad="  default-server inter 1s", good=_DEFAULT_SERVER
     ),
+    settled_by="client-without-timeouts",
 )
 @for_each_haproxy
 def check_sessions(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
@@ -174,6 +177,7 @@ def _asked_over_http(
         good=_THIRD_SERVER,
     ),
     compares_files=True,
+    duty=SERVES,
 )
 @for_each_haproxy
 def check_check_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
@@ -215,6 +219,7 @@ def check_check_ports(haproxy: HaproxyConfig, deployment: Deployment) -> Iterato
         good=f"{_THIRD_SERVER} check-ssl ca-file /etc/haproxy/ca.pem",
     ),
     compares_files=True,
+    duty=SERVES,
 )
 @for_each_haproxy
 def check_tls(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
@@ -264,6 +269,7 @@ def _checks_with_tls(section: Section, server: Server) -> bool:
         cluster="patroni", files="haproxy.cfg", bad=f"{_THIRD_SERVER} addr 10.0.0.2", good=_THIRD_SERVER
     ),
     compares_files=True,
+    duty=SERVES,
 )
 @for_each_haproxy
 def check_check_addresses(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:

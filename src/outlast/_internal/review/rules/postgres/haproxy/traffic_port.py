@@ -8,6 +8,7 @@ from typing import Final
 from outlast._internal.deployment.formats.haproxy.sections import Section, Server
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.haproxy import HaproxyConfig, setting_at
+from outlast._internal.results.history.review import SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.postgres.haproxy.nodes import node_of
 from outlast._internal.review.rules.postgres.haproxy.outcomes import for_each_haproxy
@@ -30,6 +31,7 @@ _DATABASE_PORTS: Final = (5432, 6432)
         bad="  server db3 10.0.0.3:5432 check port 8008\n  server db4 db4.example.com:5432 check",
         good="  server db3 10.0.0.3:5432 check port 8008",
     ),
+    duty=SERVES,
 )
 @for_each_haproxy
 def check_http_to_database(haproxy: HaproxyConfig, deployment: Deployment) -> Iterator[Problem]:
