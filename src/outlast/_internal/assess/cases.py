@@ -172,12 +172,12 @@ class FailureCase:
 
     @property
     def is_accepted_by_name(self) -> bool:
-        return self.experiment.drill.name in self.selection.accepted
+        return self.selection.accepts(self.experiment.drill.name)
 
     @property
     def is_downtime_accepted(self) -> bool:
         """Whether the user accepts this failure's downtime, and nothing else that it shows."""
-        return self.experiment.drill.name + DOWNTIME_SUFFIX in self.selection.accepted
+        return self.selection.accepts(self.experiment.drill.name, DOWNTIME_SUFFIX)
 
     @property
     def is_settled(self) -> bool:

@@ -213,6 +213,8 @@ def _limited(failure: FailureMode, spec: ClusterSpec, model_s: float, allowed_s:
 
 def _is_brief(failure: FailureMode) -> bool:
     """Return whether a failure's faults are healed at fixed times, so that only the recovery after them is judged."""
+    if failure.drill.tour:
+        return False
     timeline = failure.drill.timeline
     faults = [entry.fault for entry in (timeline[-1:] if failure.repeats else timeline)]
     is_sequence = sum(fault in LOSSES for fault in faults) > 1

@@ -55,8 +55,13 @@ class FixRound:
         specs = [trial.experiment.spec for trial in trials.values() if isinstance(trial, Trial)]
         if specs:
             spec = specs[0]
-            for failure in place.runnable_failures(spec):
-                if failure.drill.name in trials or failure.replaces in trials:
+            runnable = place.runnable_failures(spec)
+            for failure in runnable:
+                if (
+                    failure.drill.name in trials
+                    or failure.replaces in trials
+                    or not selection.lists(failure, runnable)
+                ):
                     continue
                 if not selection.selects(failure.drill.name) or failure.drill.name in selection.skipped:
                     continue

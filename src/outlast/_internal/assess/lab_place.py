@@ -86,6 +86,8 @@ class LabPlace(AssessedPlace):
         if settings not in self._packed:
             self._packed[settings] = self._packed_option(run.spec)
         arguments = ["drill", run.file, "--seed", str(run.seed), *self._packed[settings]]
+        if drill.tour and drill.tour != run.failure.drill.tour:
+            arguments += ["--set", f"tour.primary={json.dumps(drill.tour.primary)}"]
         if isinstance(labs, LocalLabs):
             if run.is_cpu_bound:
                 labs.protect(run.file)

@@ -18,6 +18,7 @@ from outlast._internal.results.checkers.durability.lost_cause import CAUSES
 from outlast._internal.results.checkers.lab_differences import DIFFERENCES_CHECK
 from outlast._internal.results.checkers.terms import split_brain_clause
 from outlast._internal.results.history.assessment import FindingKind, TimelineEvent
+from outlast._internal.results.history.coverage import DUTIES, HostDuty
 from outlast._internal.results.history.features import ALREADY_BROKEN, STILL_WORKS
 from outlast._internal.results.report.connections import downtime_s, is_about_connections
 from outlast._internal.results.report.lab_differences import lab_differences_in
@@ -93,6 +94,7 @@ class RunOutcome:
             faults.
         on_reused_lab: Whether the run reused the lab of an earlier drill instead of starting a new lab.
         differences: How the lab differed from the user's files. Some differences depend on the machine.
+        duties: The results of a step of the tour.
     """
 
     seed: int
@@ -124,6 +126,7 @@ class RunOutcome:
     is_program_error: bool = False
     is_inapplicable: bool = False
     unchecked: tuple[str, ...] = ()
+    duties: tuple[HostDuty, ...] = ()
 
     @property
     def is_evidence(self) -> bool:
@@ -141,11 +144,11 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
     if "error" in report:
         return _without_report(end, seed)
     # Ignore the check for differences between the lab and the user's files. The assessment's own verdict accounts
-    # for those.
+    # for those. ``tour_outcome`` reads the duties.
     checks = [
         after_healing.rejudged(check, report, experiment)
         for check in report["checks"]
-        if check["name"] != DIFFERENCES_CHECK
+        if check["name"] not in (DIFFERENCES_CHECK, DUTIES)
     ]
     undecided = [check for check in checks if check["verdict"] in ("invalid", "unknown")]
     spoiled = _spoiling(undecided, checks)

@@ -15,7 +15,7 @@ from outlast._internal.results.history.assessment_plan import AssessmentPlan, Pl
 
 def outline_of(plan: RunnablePlan) -> AssessmentPlan:
     """Return what a plan would test, and what it would not. Raises ConfigError if nothing is left to test."""
-    request, accepted, estimates = plan.request, plan.selection.accepted, plan.estimates()
+    request, selection, estimates = plan.request, plan.selection, plan.estimates()
     failures = (
         PlannedFailure(
             name=experiment.drill.name,
@@ -23,8 +23,8 @@ def outline_of(plan: RunnablePlan) -> AssessmentPlan:
             limit_s=experiment.recovery_limit_s,
             after_healing=experiment.after_healing_s is not None,
             expected_s=round(estimates.of(experiment)),
-            accepted=experiment.drill.name in accepted,
-            downtime_accepted=experiment.drill.name + DOWNTIME_SUFFIX in accepted,
+            accepted=selection.accepts(experiment.drill.name),
+            downtime_accepted=selection.accepts(experiment.drill.name, DOWNTIME_SUFFIX),
             remaining_risk=experiment.failure.unavoidable,
         )
         for experiment in plan.experiments

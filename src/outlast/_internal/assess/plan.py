@@ -26,6 +26,7 @@ from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.history.assessment import (
     UntestedItem,
 )
+from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.review import ReviewItem
 
 
@@ -41,6 +42,7 @@ class RunnablePlan:
         excluded: The failures that the place does not run.
         refused: The selected failures that cannot run on this cluster or this machine.
         untestable: The risks that no failure covers.
+        feature_duties: The ports, logins, slots and archives that every step of the tour probes.
     """
 
     request: AssessmentRequest
@@ -53,6 +55,7 @@ class RunnablePlan:
     refused: tuple[UntestedItem, ...]
     untestable: tuple[UntestedItem, ...]
     review: tuple[ReviewItem, ...]
+    feature_duties: tuple[HostDuty, ...] = ()
 
     @property
     def has_review_errors(self) -> bool:
@@ -117,6 +120,7 @@ def plan_of(request: AssessmentRequest) -> RunnablePlan:
     spec, place = spec_to_run(request.spec), request.place or labs_for(request.program)
     failures = place.runnable_failures(spec)
     excluded = [failure for failure in place.failures(spec) if isinstance(failure, ExcludedFailure)]
+    excluded = [left for left in excluded if request.selection.lists(left.failure, failures)]
     selection = _without_excluded(request.selection, excluded)
     if excluded and not failures:
         lines = [f"{left.failure.drill.name}: {left.reason}" for left in excluded if left.shortens_list]
@@ -129,6 +133,8 @@ def plan_of(request: AssessmentRequest) -> RunnablePlan:
     experiments, not_selected, refused = [], [], []
     for failure in failures:
         name = failure.drill.name
+        if not selection.lists(failure, failures):
+            continue
         if not selection.selects(name):
             not_selected.append(failure)
             continue

@@ -30,11 +30,14 @@ RUNS_MAX: Final = 3
 class _SharingStage(IntEnum):
     """Categories of failure scenarios, in the order in which to run them so that labs are reused the most.
 
-    A failover replaces a lab's initial primary, so failures that need that primary run first. Failures after which a
+    The steps of the tour lead, because they take longest.
+
+    A failover replaces a lab's initial primary, so failures that need that primary run next. Failures after which a
     lab cannot be reused run last. CPU-bound failures come late, because by then no more labs are starting and a core
     is free.
     """
 
+    TOUR = auto()
     NEEDS_FIRST_PRIMARY = auto()
     HARMLESS = auto()
     FAILS_OVER = auto()
@@ -115,6 +118,8 @@ def _quickest_order(experiment: Experiment) -> tuple[_SharingStage, float]:
 
 def _stage(experiment: Experiment) -> _SharingStage:
     drill = experiment.drill
+    if drill.tour:
+        return _SharingStage.TOUR
     if experiment.is_cpu_bound:
         return _SharingStage.NEEDS_CORE
     if needs_first_primary(drill, experiment.spec):

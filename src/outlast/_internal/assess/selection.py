@@ -9,6 +9,7 @@ from outlast._internal.base.config.document import did_you_mean
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.results.history.assessment import DOWNTIME_SUFFIX, accepted_names
+from outlast._internal.results.history.coverage import TOUR, is_tour_step
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,7 +58,17 @@ class FailureSelection:
 
     def selects(self, name: str) -> bool:
         """Return whether ``only`` lets a failure run."""
-        return not self.only or name in self.only
+        return not self.only or _is_among(name, self.only)
+
+    def accepts(self, name: str, suffix: str = "") -> bool:
+        """Return whether ``accepted`` names a failure with exactly this suffix."""
+        return _is_among(name, self.accepted, suffix)
+
+    def lists(self, failure: FailureMode, runnable: Sequence[FailureMode]) -> bool:
+        """Return whether a failure is on the list. One that others cover is there only if the user names it."""
+        names = {other.drill.name for other in runnable} - set(self.skipped)
+        is_covered = bool(failure.covered_by) and names.issuperset(failure.covered_by)
+        return not is_covered or failure.drill.name in (*self.only, *accepted_names(self.accepted))
 
     def check_names(self, failures: Sequence[FailureMode]) -> None:
         """Raise ConfigError for an unknown name in ``only`` or ``accepted``.
@@ -66,6 +77,7 @@ class FailureSelection:
         unknown.
         """
         known = [failure.drill.name for failure in failures]
+        known += [TOUR] if any(map(is_tour_step, known)) else []
         for option, names in self.names_by_option.items():
             for name in names:
                 if known and name not in known:
@@ -75,12 +87,16 @@ class FailureSelection:
                         hint=f"{did_you_mean(name, known)} (--dry-run prints the list)",
                     )
         for name in accepted_names(self.accepted):
-            if not self.selects(name):
+            if not self.selects(name) and not (name == TOUR and any(map(is_tour_step, self.only))):
                 raise ConfigError(
                     f"{name} would not run, because --only leaves it out",
                     key="--accept",
                     hint="add it to --only, or remove it from --accept",
                 )
+
+
+def _is_among(name: str, values: Sequence[str], suffix: str = "") -> bool:
+    return name + suffix in values or (is_tour_step(name) and TOUR + suffix in values)
 
 
 def failure_names(values: object, option: str) -> tuple[str, ...]:

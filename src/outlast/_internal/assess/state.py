@@ -15,6 +15,7 @@ from outlast._internal.assess.cases import (
     setting_texts,
 )
 from outlast._internal.assess.caveats import run_caveats
+from outlast._internal.assess.coverage import coverage_of
 from outlast._internal.assess.experiment import Experiment, experiment_of, under_remedy
 from outlast._internal.assess.fix import listed, rounds_of
 from outlast._internal.assess.outcome import RunOutcome
@@ -114,6 +115,8 @@ class AssessmentState:
             verdict=verdict.value,
             selected_verdict=verdict.selected,
             reasons=verdict.reasons,
+            coverage=coverage_of(plan, listed(cases)),
+            coverage_with_fix=coverage_of(plan, fixed) if recommendation and fixed else (),
             review=plan.review,
             tested_with_fix=result.tested_of(fixed) if recommendation else (),
             cluster=plan.described_cluster(),

@@ -15,7 +15,9 @@ from outlast._internal.assess.place import (
 )
 from outlast._internal.assess.program import program_outcome
 from outlast._internal.assess.status import label_of
+from outlast._internal.assess.tour_outcome import needs_detour, with_detour, with_duties
 from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.results.history.assessment import (
     FindingKind,
 )
@@ -73,14 +75,36 @@ async def _outcome(trial: Trial, seed: int, report: Callable[[str], None]) -> Ru
     end = await place.run(run)
     if experiment.program:
         return program_outcome(end, experiment, seed)
-    outcome = outcome_of(end, experiment, seed, trial.suspected)
+    outcome = _read(end, trial, seed)
     unexpected = set(outcome.found)
     if experiment.failure.unavoidable:
         unexpected -= {FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY}
     if not end.on_reused_lab or not (unexpected or outcome.gap):
-        return outcome
+        return await _with_detours(outcome, trial, run, report)
     if outcome.found or outcome.has_other_failure:
         trial.outcomes.append(outcome)
     doubt = "found a problem" if unexpected else "was inconclusive"
     report(f"running again in a new lab, because the run in a reused lab {doubt}: {label_of(trial)}")
-    return outcome_of(await place.run(replace(run, may_reuse_lab=False)), experiment, seed, None)
+    outcome = _read(await place.run(replace(run, may_reuse_lab=False)), trial, seed)
+    return await _with_detours(outcome, trial, run, report)
+
+
+def _read(end: RunEnd, trial: Trial, seed: int) -> RunOutcome:
+    outcome = outcome_of(end, trial.experiment, seed, trial.suspected)
+    return with_duties(outcome, end.document, trial.experiment)
+
+
+async def _with_detours(
+    outcome: RunOutcome, trial: Trial, run: PlacedRun, report: Callable[[str], None]
+) -> RunOutcome:
+    """If a step of the tour failed before its takeover, try that takeover from another primary, in a new lab."""
+    experiment, tour = trial.experiment, run.drill.tour
+    for primary in experiment.failure.detours:
+        if tour and needs_detour(outcome, experiment):
+            report(f"running again with the loss of {primary}, to get past a failure: {label_of(trial)}")
+            drill = replace(run.drill, tour=replace(tour, primary=primary))
+            detour = replace(
+                run, drill=drill, folder=run.folder.with_name(secrets.token_hex(4)), may_reuse_lab=False
+            )
+            outcome = with_detour(outcome, _read(await experiment.place.run(detour), trial, run.seed))
+    return outcome

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
 from outlast._internal.assess.cases import (
     FailureCase,
 )
+from outlast._internal.assess.coverage import coverage_of, open_duties
 from outlast._internal.assess.fix import failing, listed
 from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.result import differences_of
@@ -48,6 +49,7 @@ def judge(plan: RunnablePlan, cases: Sequence[FailureCase], *, cut_short: str = 
     runs = [run for case in listed(cases) for run in case.first.outcomes]
     faults = [*_errors_in_files(plan), *_missed_objectives(cases)]
     doubts = [*_doubts_about_lab(plan, differences_of(plan.differences, runs)), *_open_failures(cases)]
+    doubts = doubts or list(_open_duties(plan, cases))
     if cut_short:
         doubts.insert(0, cut_short)
     omissions = list(_omissions(plan))
@@ -92,6 +94,15 @@ def _open_failures(cases: Sequence[FailureCase]) -> Iterator[str]:
         yield "no failure was tested on a real cluster"
     elif unsettled := sum(not case.is_settled for case in standard):
         yield f"{unsettled} of {plural(len(standard), 'failure')} had no conclusive run"
+
+
+def _open_duties(plan: RunnablePlan, cases: Sequence[FailureCase]) -> Iterator[str]:
+    """Yield a reason if a step that ran left a duty untested. Steps that were left out are omissions."""
+    ran = replace(plan, not_selected=(), excluded=())
+    if not any(experiment.drill.tour for experiment in plan.experiments):
+        return
+    if duties := open_duties(coverage_of(ran, listed(cases))):
+        yield f"the tour did not prove {joined([f'{duty.host}: {duty.duty}' for duty in duties])}"
 
 
 def _doubts_about_lab(plan: RunnablePlan, differences: Sequence[LabDifference]) -> Iterator[str]:

@@ -26,6 +26,7 @@ from outlast._internal.postgres.builds.install import PostgresInstall
 from outlast._internal.postgres.builds.provisioning import provide_postgres
 from outlast._internal.postgres.builds.running_version import running_version
 from outlast._internal.postgres.datasets.load import check_dataset, load_dataset
+from outlast._internal.postgres.failures.tour import with_tour
 from outlast._internal.postgres.own_data.check import check_data
 from outlast._internal.postgres.own_data.load import load_data
 from outlast._internal.postgres.own_data.section import EXTENSIONS
@@ -175,7 +176,7 @@ class PostgresSystem(System[ClusterT]):
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
         """Return the failures of PostgreSQL and its hosts, and those of the manager."""
-        return tuple(self.failure_catalog(spec, self.replication_mode(spec)).failures())
+        return tuple(with_tour(self.failure_catalog(spec, self.replication_mode(spec))))
 
     def untested_failures(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
         """Return the failures that this cluster's topology rules out, and those that no assessment covers."""

@@ -42,6 +42,7 @@ from outlast._internal.base.config.limits import Limit, parse_limit
 from outlast._internal.base.config.operator import OperatorSwitches
 from outlast._internal.base.config.target_lists import split_targets
 from outlast._internal.base.config.timeouts import TimeoutsSetting
+from outlast._internal.base.config.tour import TourStep
 from outlast._internal.base.config.zones import zone_targets
 from outlast._internal.base.errors import UnsuitableError
 from outlast._internal.base.registry import Registry
@@ -396,6 +397,11 @@ class DrillSpec:
         description="skip the time that it takes to detect a powered-off node; downtime and availability are not "
         "checked",
     )
+    tour: TourStep | None = Field(
+        default=None,
+        description="written by an assessment: makes the drill a step of its tour, which decides when the timeline's "
+        "one fault is injected and healed",
+    )
     shipped_keys: Annotated[SkipJsonSchema[frozenset[str]], Field(exclude=True)] = dataclasses.field(
         default=frozenset(), init=False, compare=False, repr=False
     )
@@ -407,6 +413,8 @@ class DrillSpec:
     def __post_init__(self) -> None:
         if self.duration_s <= 0:
             raise problem("must be greater than zero", "duration")
+        if self.tour and not self._fits_tour():
+            raise problem("needs the workload append alone, and a timeline with one fault", "tour")
         for index, entry in enumerate(self.timeline):
             if entry.at_s >= self.duration_s:
                 raise problem(
@@ -418,6 +426,10 @@ class DrillSpec:
                 )
             if entry.every_s and (self.duration_s - entry.at_s) / entry.every_s > OCCURRENCES_MAX:
                 raise problem(f"repeats more than {OCCURRENCES_MAX} times", "timeline", index, "every")
+
+    def _fits_tour(self) -> bool:
+        has_one_fault = [bool(entry.fault) and not entry.every_s for entry in self.timeline] == [True]
+        return has_one_fault and list(self.workload) == ["append"]
 
     def workloads(self) -> tuple[WorkloadSpec, ...]:
         """Return the workloads in the order in which they were written."""

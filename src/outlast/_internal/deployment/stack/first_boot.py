@@ -48,6 +48,11 @@ cp -R "$given/." "$data/"
 
 It keeps the ``primary_*`` settings that cloning has added to postgresql.auto.conf.
 """
+_KEEP_CONFIGURATION: Final = """\
+(cd "$given" && rm -rf base global log pg_*/ pg_wal PG_VERSION postmaster.* backup_* ./*.signal current_logfiles)
+sed -i '/^primary_/d' "$given/postgresql.auto.conf"
+"""
+"""Shell code that deletes a server's old data, but not the user's files beside it."""
 _WITHOUT_REPMGR: Final = RepmgrNode(FileSettings(FileSetting("repmgr", "")))
 
 
@@ -100,6 +105,12 @@ def supply_first_boots(stack: Stack) -> None:
             "the lab supplies one for the manager's roles",
             decisive=False,
         )
+
+
+def rebuild_script(stack: Stack, node: str, primary: str) -> str:
+    """Return the script that makes a stopped server a standby again, from a new copy of the primary's data."""
+    servers = {service.host.name: _NewServer(service.host) for service in running(stack, "postgres")}
+    return "\n".join(servers[node].rebuild(stack, servers[primary]))
 
 
 class _NewServer:
@@ -156,18 +167,12 @@ class _NewServer:
                 file=stack.origin,
                 hint=f"add its postgresql.conf, or {self.host.name}{FIRST_BOOT}",
             )
-        repmgr = join(["repmgr", "-f", self.repmgrd.config]) if self.repmgrd else ""
-        login = primary.login
-        source = join(["-h", login["host"], "-p", login["port"], "-U", login["user"], "-d", login["dbname"]])
+        repmgr, source = self._repmgr_command, primary._repmgr_address
         yield _HEAD.format(data=quote(self.data))
         if self is primary or self.is_witness:
             yield from self._create(passwords)
-        elif repmgr:
-            if "password" in login:
-                yield f"export PGPASSWORD={quote(login['password'])}"
-            yield f"{repmgr} {source} --fast-checkpoint standby clone"
         else:
-            yield self._base_backup(stack, primary)
+            yield from self._clone(stack, primary)
         yield from self._configure()
         yield f"sudo systemctl start {quote(self.postgres.unit.name)}"
         if not repmgr:
@@ -178,6 +183,36 @@ class _NewServer:
             yield f"{repmgr} {source} witness register"
         else:
             yield f"{repmgr} standby register"
+
+    def rebuild(self, stack: Stack, primary: _NewServer) -> Iterator[str]:
+        """Yield the lines of a script that replaces this host's data, but keeps its configuration."""
+        units = {service.program: quote(service.unit.name) for service in services_of(self.host)}
+        yield f"sudo systemctl stop {units.get('repmgrd', '')} {units['postgres']}"
+        yield _HEAD.format(data=quote(self.data))
+        yield _KEEP_CONFIGURATION
+        yield from self._clone(stack, primary)
+        yield from self._configure()
+        yield f"sudo systemctl start {units['postgres']}"
+        if self.repmgrd:
+            yield f"{self._repmgr_command} standby register --force --wait-start=30 --wait-sync=30"
+        yield f"sudo systemctl start {' '.join(units.values())}"
+
+    @property
+    def _repmgr_command(self) -> str:
+        return join(["repmgr", "-f", self.repmgrd.config]) if self.repmgrd else ""
+
+    @property
+    def _repmgr_address(self) -> str:
+        login = self.login
+        return join(["-h", login["host"], "-p", login["port"], "-U", login["user"], "-d", login["dbname"]])
+
+    def _clone(self, stack: Stack, primary: _NewServer) -> Iterator[str]:
+        if not self.repmgrd:
+            yield self._base_backup(stack, primary)
+            return
+        if "password" in primary.login:
+            yield f"export PGPASSWORD={quote(primary.login['password'])}"
+        yield f"{self._repmgr_command} {primary._repmgr_address} --fast-checkpoint standby clone"
 
     def _create(self, passwords: Mapping[str, str]) -> Iterator[str]:
         """Yield the commands that create the data directory and the roles.

@@ -27,6 +27,7 @@ from outlast._internal.drill.run.process_watch import ProcessWatch
 from outlast._internal.drill.run.recovery_watch import RecoveryWatch
 from outlast._internal.drill.run.request import RunRequest
 from outlast._internal.drill.run.resource_watch import ResourceWatch
+from outlast._internal.drill.run.tour.nemesis import TourNemesis
 from outlast._internal.drill.run.unaided import ClientRecovery
 from outlast._internal.drill.workloads.programs import ProgramNotStartedError
 from outlast._internal.lab.clusters.observation import Observer
@@ -73,6 +74,8 @@ async def run_drill(
 
 
 STEP_DOWN_NS: Final = NS_PER_S
+_LAST_PROBE_S: Final = 2.0
+"""The wait for recovery after a step of the tour that has already waited for it in vain."""
 
 
 async def outlast_outage(
@@ -189,15 +192,17 @@ class _DrillDriver(RunDriver):
     async def review(self, record: RunRecord) -> tuple[RunRecord, More]:
         self._subject.fault_late_s = self._nemesis.late_s
         record = replace(record, resources=tuple(self._resources.samples), waits=self._processes.lines())
-        return record, lambda history: ([], self._notes(history))
+        findings = [self._nemesis.finding()] if isinstance(self._nemesis, TourNemesis) else []
+        return record, lambda history: (findings, self._notes(history))
 
     def _nemesis_for(
         self, manual: ManualNemesis | None, injector: Callable[[str], Fault]
-    ) -> Nemesis | ManualNemesis | Bystander:
+    ) -> Nemesis | ManualNemesis | Bystander | TourNemesis:
         """Return the object that is in charge of the faults during the run.
 
         - ``manual``, if given: a program injects the faults through Outlast's Python API.
         - A ``Bystander`` in the ``by-hand`` drill: the user breaks the cluster, and Outlast only watches.
+        - A ``TourNemesis`` in a step of the tour.
         - Otherwise a ``Nemesis``, which injects the faults of the drill's timeline.
         """
         subject = self._subject
@@ -205,6 +210,8 @@ class _DrillDriver(RunDriver):
         if manual is not None:
             manual.operator_acted = self._note_act
             return manual
+        if self._drill.tour:
+            return TourNemesis(subject, injector)
         if self._drill.name == BY_HAND and not plan:
             return Bystander(cluster, observer, subject.load, self._say)
         return Nemesis(
@@ -214,7 +221,12 @@ class _DrillDriver(RunDriver):
     async def _timeline(self) -> None:
         """Run the timeline for the drill's duration, or until recovery if the drill asks for that."""
         drill, subject, nemesis = self._drill, self._subject, self._nemesis
-        if drill.until == "recovered" and isinstance(nemesis, Nemesis):
+        if isinstance(nemesis, TourNemesis):
+            self._say("running the workload for this step of the tour")
+            await nemesis.run()
+            if nemesis.proofs.has_timed_out:
+                self.recovery_s = _LAST_PROBE_S
+        elif drill.until == "recovered" and isinstance(nemesis, Nemesis):
             self._say(f"running the workload until the cluster recovers (at most {drill.duration_s:g} s)")
             self._recovery = RecoveryWatch(subject.cluster, subject.observer, subject.load.last_acks)
             await nemesis.run(self._end_ns, self._recovery.wait, self._before_next_step)

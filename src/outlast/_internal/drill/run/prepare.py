@@ -13,6 +13,7 @@ from outlast._internal.base.config import ClusterSpec, DrillSpec, NodeSpec
 from outlast._internal.base.config.document import did_you_mean, dotted
 from outlast._internal.base.config.drill import check_targets
 from outlast._internal.base.config.imported import require_own_manager
+from outlast._internal.base.config.tour import TourStep
 from outlast._internal.base.config.until import until_conflict
 from outlast._internal.base.errors import ConfigError, UnavailableError, UnsuitableError
 from outlast._internal.drill.faults.fast_forward import unavailable_reason
@@ -28,6 +29,7 @@ from outlast._internal.drill.workloads.programs import RunsProgram
 from outlast._internal.lab.interfaces.base import CAPABILITIES, Cluster
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.lab.interfaces.safety import HasSafetyLimits
+from outlast._internal.lab.interfaces.tour import WritesMarkers
 from outlast._internal.lab.routes.registry import outage_model, own_route
 from outlast._internal.results.checkers.base import Checker
 from outlast._internal.results.history.fast_forward import FAST_FORWARD
@@ -178,11 +180,25 @@ def prepare_drill(
                 f"{drill.name} requires {need}, which {cluster.spec.system} does not support"
             )
     check_restorable(drill, cluster)
+    if drill.tour:
+        _check_tour(drill.name, drill.tour, cluster)
     if check_timeline:
         check_timeline_fits(drill, cluster, first_primary)
     return PreparedDrill(
         drill, planned.plan, cluster.spec, cluster_checkers(drill, len(planned.plan), cluster), route
     )
+
+
+def _check_tour(name: str, tour: TourStep, cluster: Cluster) -> None:
+    if not isinstance(cluster, WritesMarkers):
+        raise UnavailableError(f"{name} is a step of the tour, which {cluster.spec.system} does not support")
+    nodes = [node.name for node in cluster.spec.nodes]
+    for key, node in (("primary", tour.primary), ("successor", tour.successor)):
+        if node not in nodes and (node or tour.kind == "takeover"):
+            hint = did_you_mean(node, nodes)
+            raise UnsuitableError(
+                f"unknown node {node!r}", file=f"drill {name}", key=f"tour.{key}", hint=hint
+            )
 
 
 def prepared_again(prepared: PreparedDrill, cluster: Cluster) -> PreparedDrill:

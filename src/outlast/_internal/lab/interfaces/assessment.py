@@ -9,6 +9,7 @@ from typing import Literal
 from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.config.drill import DrillSpec
 from outlast._internal.results.history.assessment import FindingKind, UntestedItem
+from outlast._internal.results.history.coverage import HostDuty
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,6 +45,9 @@ class FailureMode:
         repeats: The name of the failure that this one repeats on a host that is set up differently, or "". The
             drill's last step is that failure, and the earlier steps give the host its role.
         host: The host on which the failure is repeated, or "".
+        duties: What the drill must prove, if it is a step of the tour.
+        detours: The nodes to lose instead, if a step of the tour cannot make its own node the primary.
+        covered_by: The failures that together make this one needless. If they can run, it runs only by name.
     """
 
     drill: DrillSpec
@@ -61,6 +65,9 @@ class FailureMode:
     replaces: str = ""
     repeats: str = ""
     host: str = ""
+    duties: tuple[HostDuty, ...] = ()
+    detours: tuple[str, ...] = ()
+    covered_by: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

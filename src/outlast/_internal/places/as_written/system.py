@@ -97,6 +97,7 @@ from outlast._internal.postgres.builds.extensions import require_extensions, wit
 from outlast._internal.postgres.builds.install import PostgresInstall
 from outlast._internal.postgres.builds.provisioning import provide_postgres
 from outlast._internal.postgres.datasets.load import check_dataset, load_dataset
+from outlast._internal.postgres.failures.tour import with_tour
 from outlast._internal.postgres.own_data.check import check_data
 from outlast._internal.postgres.own_data.load import load_data
 from outlast._internal.postgres.own_data.section import EXTENSIONS
@@ -266,7 +267,7 @@ class AsWrittenSystem(System[StackCluster]):
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
         """Return the failure scenarios that an assessment tests on this cluster."""
         catalog = StackFailures(spec)
-        listed = list(catalog.failures())
+        listed = with_tour(catalog)
         return (*listed, *RepeatedFailures(catalog, listed).failures)
 
     def untested_failures(self, spec: ClusterSpec) -> Sequence[UntestedItem]:

@@ -10,12 +10,13 @@ import math
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property
-from typing import Final
+from typing import Final, cast
 
 from pydantic import JsonValue
 
 from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
 from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.base.config.tour import Move, Steering, TourStep
 from outlast._internal.base.units import parse_duration_s
 from outlast._internal.lab.clusters.capability_stub import unstarted
 from outlast._internal.lab.interfaces.assessment import FailureMode
@@ -42,6 +43,8 @@ Unless the spec or the manager names a route, clients use the first one that the
 """
 CLIENTS: Final = 2
 _STALL_MAX_S: Final = 300
+_RECORDING_S: Final = 2.5
+"""How long a manager may need, beyond a round of its loop, to record a new synchronous standby."""
 _WITH_ANY_MANAGER: Final = ("connections-exhausted", "failover-at-wal-rate")
 
 _NEVER_TESTED: Final = (
@@ -127,6 +130,21 @@ class FailureCatalog:
         """Return the standbys that the manager may promote by itself."""
         return [node.name for node in self.standbys if node.role != "read-only" and node.priority != 0]
 
+    def steering(self) -> Steering:
+        """Return how the tour can decide an election. With ``none``, it may have to fall back on a switchover."""
+        return "none"
+
+    def tour_step(self) -> TourStep:
+        """Return what all steps of the tour have in common."""
+        settle_s = (self.loop_s or self.unseen_loop_s()) + _RECORDING_S
+        return TourStep(
+            kind="loss", move=cast("Move", self.move), steering=self.steering(), settle_s=settle_s
+        )
+
+    def redundant_hosts(self) -> list[str]:
+        """Return the hosts, apart from the nodes, without any one of which the cluster should work."""
+        return [member.name for member in self.spec.dcs] if len(self.spec.dcs) > 1 else []
+
     def partition_heal(self) -> float | str:
         """Return when to heal a partition of the primary.
 
@@ -186,7 +204,7 @@ class FailureCatalog:
             )
         elif not self.can_fail_over():
             yield UntestedItem("Network partitions and a switchover", "no standby is eligible for promotion")
-        if len(self.standbys) > 1:
+        if 1 < len(self.standbys) < 4:
             yield UntestedItem(
                 "Simultaneous power failure of two nodes",
                 "most clusters need manual intervention in this case; see primary-and-candidate-lost in `outlast "

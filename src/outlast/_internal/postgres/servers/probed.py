@@ -23,6 +23,7 @@ from outlast._internal.lab.interfaces.safety import ConfinesLoad
 from outlast._internal.postgres.servers import views
 from outlast._internal.postgres.servers.commits import FLUSHED_WRITE, WRITE, commits_async
 from outlast._internal.postgres.servers.commits import durability as durability
+from outlast._internal.postgres.servers.markers import TableMarkers
 from outlast._internal.postgres.servers.restricted_functions import (
     POSITIONS,
     RECEIVER,
@@ -99,6 +100,10 @@ class ProbedServers(ABC):
             return connection
 
         return await probe((id(self), node), connect, ask, psycopg.Error)
+
+    def markers(self) -> TableMarkers:
+        """Return a new writer of the tour's markers."""
+        return TableMarkers(self, cast("Cluster", self).spec)
 
     async def _client_commit(self, connection: Connection) -> str:
         """Return the clients' value of synchronous_commit, or "" if they use the value in the servers' files."""

@@ -16,6 +16,7 @@ CHECKS: Final = (
         awaited=True,
         symptom="node-behind",
     ),
+    CheckDefinition("duties", title="Did each redundant part do its job?"),
     CheckDefinition("experiment", slowed=Slowed.WAITS),
     CheckDefinition("expected_finding", slowed=Slowed.EVENTS),
 )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final, Literal
 
@@ -9,6 +10,10 @@ DutyState = Literal["proved", "failed", "untested"]
 
 TOUR: Final = "tour"
 """The name that stands for all steps of the tour. Each step's own name starts with ``tour-``."""
+DUTIES: Final = "duties"
+"""The name of the finding whose evidence holds the duties of a step."""
+PAUSED_NS: Final = "paused_ns"
+"""A key in a fault's details: the start and the end of a period in which the tour kept the clients from writing."""
 
 TAKES_OVER: Final = "takes over"
 FOLLOWS: Final = "follows"
@@ -26,6 +31,16 @@ def serves(program: str) -> str:
 def hands_over(program: str) -> str:
     """Return the duty to let another instance carry the writes while this one stays down."""
     return f"{program} hands over"
+
+
+def survives_loss_of(count: int) -> str:
+    """Return the cluster's duty to work without several hosts at once."""
+    return f"{count} hosts' {LOSS_SURVIVED}"
+
+
+def keeps_writes_going(duty: str) -> bool:
+    """Return whether the clients' writes stop if a duty is not done."""
+    return duty.endswith((TAKES_OVER, LOSS_SURVIVED, serves(""), hands_over("")))
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,3 +65,23 @@ class HostDuty:
     step: str = ""
     is_testable: bool = True
     is_accepted: bool = False
+
+
+def is_tour_step(name: str) -> bool:
+    return name.startswith(f"{TOUR}-")
+
+
+def combined(duties: Iterable[HostDuty]) -> list[HostDuty]:
+    """Return the worst result for each host's duty, in the order of their first mention."""
+    results: dict[tuple[str, str], list[HostDuty]] = {}
+    for duty in duties:
+        results.setdefault((duty.host, duty.duty), []).append(duty)
+    return [max(same, key=_badness) for same in results.values()]
+
+
+def _badness(duty: HostDuty) -> tuple[bool, bool, bool, bool, bool, float]:
+    """Rank a result. A proof replaces a result that was untestable, and a plain proof replaces a labelled one."""
+    is_failed, is_open = duty.state == "failed", duty.state == "untested" and duty.is_testable
+    is_proved = duty.state == "proved"
+    is_plain = is_proved and not duty.label
+    return is_failed, is_open, is_proved, not duty.is_accepted, is_plain, duty.downtime_s or 0.0

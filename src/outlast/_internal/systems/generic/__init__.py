@@ -90,6 +90,7 @@ PLUGIN = Plugin(
         "fault_effects": _RUN,
         "fast_forward": _RUN,
         "recovery": _RUN,
+        "duties": _RUN,
         "experiment": _RUN,
         "expected_finding": _RUN,
     },

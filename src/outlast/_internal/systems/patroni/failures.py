@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import Final
 
 from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.tour import Steering
 from outlast._internal.base.lab_differences import MANAGER_STAYS_DOWN
 from outlast._internal.deployment.formats.patroni import parse_bool
 from outlast._internal.lab.interfaces.assessment import FailureMode
@@ -96,6 +97,14 @@ class PatroniFailures(FailureCatalog):
         return [
             name for name in names if not (self.mode.is_synchronous and tagged[name].get("nosync"))
         ] or names
+
+    def steering(self) -> Steering:
+        """Patroni elects the standby with the most WAL. In synchronous mode, that must be a synchronous one."""
+        return "synchronous" if parse_bool(dynamic_settings(self.spec)["synchronous_mode"]) else "lag"
+
+    def redundant_hosts(self) -> list[str]:
+        members = self.circumstances.other_hosts
+        return list(members) if len(members) > 1 else []
 
     def tolerated_s(self) -> float:
         """Return retry_timeout: a primary that cannot reach the DCS for that long may demote itself."""

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Final
 
 from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.tour import Steering
 from outlast._internal.lab.interfaces.assessment import FailureMode, Remedy
 from outlast._internal.postgres.failures.standard import START_S, FailureCatalog, step
 from outlast._internal.postgres.remedies import RemedyCatalog
@@ -48,6 +49,10 @@ class KeeperFailures(FailureCatalog):
         pace = settings.pace(self.spec)
         is_slower = settings.detection_s(self.spec) > pace["node_considered_unhealthy_timeout"] / 1000
         return max(1, is_slower * pace["health_check_period"] / 1000)
+
+    def steering(self) -> Steering:
+        """The monitor elects by priority, and compares the standbys' WAL only among equals."""
+        return "lag" if len({settings.priority(node) for node in self.spec.nodes} - {0}) == 1 else "none"
 
     def supports(self, name: str) -> bool:
         return name in _FURTHER_FAILURES or super().supports(name)

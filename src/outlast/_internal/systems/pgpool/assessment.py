@@ -48,6 +48,10 @@ class PgpoolFailures(FailureCatalog):
         """
         return settings.pace(self.spec).period_s
 
+    def redundant_hosts(self) -> list[str]:
+        balancers = settings.balancers(self.spec)
+        return [balancer.name for balancer in balancers] if settings.uses_watchdog(self.spec) else []
+
     def supports(self, name: str) -> bool:
         """Return whether the named failure mode can be tested on Pgpool-II.
 

@@ -10,6 +10,7 @@ import math
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
+from typing import Literal
 
 from psycopg.conninfo import conninfo_to_dict
 
@@ -41,6 +42,13 @@ class RepmgrFailures(pg.FailureCatalog):
     def unseen_loop_s(self) -> float:
         """Return how often repmgrd checks the primary."""
         return settings.timing(self.spec)["monitor_interval_secs"]
+
+    def steering(self) -> Literal["lag"]:
+        """repmgrd elects the standby with the most WAL, whatever the priorities."""
+        return "lag"
+
+    def redundant_hosts(self) -> list[str]:
+        return [witness.name for witness in settings.witnesses(self.spec)]
 
     def supports(self, name: str) -> bool:
         """Return whether the named optional failure is tested on repmgr.

@@ -87,7 +87,7 @@ def services_on_path(spec: ClusterSpec, stack: Stack) -> list[PathService]:
         hosts = tuple(dict.fromkeys(listener.service.host.name for listener in hop))
         if not services:
             target = ENTRY_HOST
-        elif all(_is_local(name) for name, _ in ends):
+        elif all(is_local(name) for name, _ in ends):
             target = services[-1].target
         else:
             target = _used_instance(spec, hosts)
@@ -118,7 +118,7 @@ def first_holders(spec: ClusterSpec, stack: Stack, address: str) -> list[str]:
     return watchdogs or [spec.primary().name]
 
 
-def _is_local(name: str) -> bool:
+def is_local(name: str) -> bool:
     return name in LOCAL or name.startswith("/")
 
 
@@ -153,7 +153,7 @@ def _leads_to(stack: Stack, outer: Listener, inner: Listener) -> bool:
     for name, port in outer.targets:
         if port != inner.port:
             continue
-        if _is_local(name):
+        if is_local(name):
             if host is outer.service.host:
                 return True
         elif _may_have(stack, host, stack.address_of(name)):

@@ -33,6 +33,7 @@ from outlast._internal.places.as_written.guest.journal import FAILED, UNSUPPORTE
 from outlast._internal.places.as_written.running import archiver, faults, rejoin, returning_services
 from outlast._internal.places.as_written.running.control import HostControl
 from outlast._internal.places.as_written.running.read_ports import probed_ports
+from outlast._internal.places.as_written.running.runbook import LabRunbook
 from outlast._internal.places.as_written.sandbox import hosts
 from outlast._internal.places.as_written.section import ROUTE
 from outlast._internal.postgres.features.read_ports import ReadPort
@@ -231,6 +232,9 @@ class StackCluster(HostControl, FeaturedServers):
             return await hosts.run_on(self.lab.hosts[node], *argv, user="postgres", timeout_s=COMMAND_S)
         except TimeoutError:
             raise StalledError(f"the command on {node} did not finish within {COMMAND_S:g} s") from None
+
+    def runbook(self) -> LabRunbook:
+        return LabRunbook(self)
 
     def log_files(self, node: str) -> Mapping[str, Path]:
         """Return the paths of a host's logs, by log name."""

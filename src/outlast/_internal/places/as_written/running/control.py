@@ -175,8 +175,13 @@ class HostControl(ABC):
         names = [name for name in self.facts["hosts"] if self.lab.hosts[name].is_on]
         if fixed := [name for name in names if self.lab.hosts[name].address == address]:
             return fixed[0]
+        return next(iter(await self.holders_of(address)), None)
+
+    async def holders_of(self, address: str) -> list[str]:
+        """Return the running hosts that have an address now."""
+        names = [name for name in self.facts["hosts"] if self.lab.hosts[name].is_on]
         held = await asyncio.gather(*(self._has_address(name, address) for name in names))
-        return next((name for name, is_held in zip(names, held, strict=True) if is_held), None)
+        return [name for name, is_held in zip(names, held, strict=True) if is_held]
 
     async def _has_address(self, host: str, address: str) -> bool:
         try:

@@ -35,7 +35,8 @@ async def awaits_operator(cluster: Cluster, node: str) -> bool:
         return False
 
     async def booting() -> str:
-        return "" if (root_of(cluster.lab, node) / BOOTED).exists() else "its services are starting"
+        # Ask the host, because the file of the previous boot stays until the new init has started.
+        return "its services are starting" if (await run_on(host, "test", "-e", f"/{BOOTED}")).code else ""
 
     try:
         await wait_for(booting, _BOOT_S, f"{node} to boot")

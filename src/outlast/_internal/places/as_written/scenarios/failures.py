@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import cached_property
 
 from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.tour import Steering, TourStep
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.stack.facts import uses_raft
 from outlast._internal.lab.interfaces.assessment import FailureMode
@@ -16,6 +17,7 @@ from outlast._internal.places.as_written.reading.effective import (
     manager_system,
 )
 from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.scenarios.carriers import carriers_of
 from outlast._internal.places.as_written.scenarios.circumstances import circumstances_of
 from outlast._internal.places.as_written.scenarios.service_failures import (
     ServiceFailures,
@@ -71,6 +73,18 @@ class StackFailures(FailureCatalog):
         moves = self._modelled["switchover"].drill.timeline if "switchover" in self._modelled else ()
         names = super().candidates()
         return [name for name in names if any(move.params["to"] == name for move in moves)] or names[:1]
+
+    def steering(self) -> Steering:
+        return "detach" if self._facts["manager"] == "pgpool" else self._manager_catalog.steering()
+
+    def tour_step(self) -> TourStep:
+        """Only Patroni's switchover moves the clients too. repmgr's does not run ``promote_command``."""
+        common = replace(super().tour_step(), carriers=carriers_of(self.spec, stack_of(self.spec)))
+        return common if self._has_patroni else replace(common, move="loss")
+
+    def redundant_hosts(self) -> list[str]:
+        hosts = [*super().redundant_hosts(), *(service.name for service in self.spec.services)]
+        return [host for host in hosts if not self._services.lone_proxy_loss(host)]
 
     def standby_loss_stalls(self) -> bool:
         """Return whether losing a standby stalls clients. It does with Pgpool-II, whose sessions use every server."""
@@ -242,8 +256,8 @@ class StackFailures(FailureCatalog):
         yield from self.untested_on_sealed_hosts()
         if not self._has_patroni:
             yield UntestedItem(
-                "Bringing back a node whose PostgreSQL stays down",
-                "write your runbook as a drill with the action command",
+                "Your own way of bringing back a node whose PostgreSQL stays down",
+                "the tour copies the primary's data; write your runbook as a drill with the action command",
             )
         yield from super().untested()
 

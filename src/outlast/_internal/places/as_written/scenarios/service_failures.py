@@ -6,12 +6,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from psycopg.conninfo import conninfo_to_dict
-
 from outlast._internal.base.config.drill import ENTRY_HOST
 from outlast._internal.deployment.formats.units import BY_HAND, listed_units
 from outlast._internal.deployment.hosts import Stack
-from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.services import STORES, HostService, running
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.places.as_written.guest.firmware import REBOOT_S
@@ -176,17 +173,7 @@ class ServiceFailures:
         return "" if postgres_starts_at_boot(self._stack) else "PostgreSQL does not start at boot"
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Yield the untested cases: a long proxy outage, unused PgBouncer routes, reboots and a killed repmgrd."""
-        if any(service.target == ENTRY_HOST and service.program in PROXIES for service in self._services):
-            yield UntestedItem(
-                "A proxy that stays down on the host that clients connect to, as after a mistake in its file",
-                "a stop is brief, so nothing shows that the clients move; write a drill with a long service_stop",
-            )
-        if routes := self._other_pooled_routes():
-            yield UntestedItem(
-                f"PgBouncer's routes for {', '.join(routes)}",
-                "no client uses them; one that names a single node is lost with that node",
-            )
+        """Yield the untested cases: reboots and a killed repmgrd."""
         if reason := self._runbook_reason():
             advice = f"{reason}; write your runbook as a drill with host_shutdown and the action command"
             yield UntestedItem("A rolling reboot of the database hosts", advice)
@@ -195,17 +182,6 @@ class ServiceFailures:
                 "repmgrd is killed",
                 f"writes go on, but its node takes no part in a failover until it runs again; {_restarts(daemons)}",
             )
-
-    def _other_pooled_routes(self) -> list[str]:
-        """Describe PgBouncer's databases that point to a different host or port than the workload's database does."""
-        own = str(conninfo_to_dict(facts_of(self._spec)["entry"]).get("dbname", self._spec.database))
-        routes = []
-        for pooler in Deployment.of(self._stack).pgbouncer:
-            used = pooler.databases.get(own) or pooler.databases.get("*")
-            for database in pooler.databases.values():
-                if used is None or (database.host, database.port) != (used.host, used.port):
-                    routes.append(f"{database.name} to {database.host or 'localhost'}:{database.port}")
-        return list(dict.fromkeys(routes))
 
 
 def _restarts(services: Sequence[HostService]) -> str:

@@ -14,6 +14,7 @@ from typing import Final, NamedTuple
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.base.wording import seconds_beside
+from outlast._internal.results.checkers.availability.duties import paused_moments
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict, worst
 from outlast._internal.results.checkers.durability.writes import seconds_in
 from outlast._internal.results.history.connections import ConnectionAttempt
@@ -102,7 +103,8 @@ def _gaps(history: History) -> Iterator[ConnectGap]:
     """
     failed: list[ConnectionAttempt] = []
     committed_ns = 0
-    for attempt in history.connections:
+    pauses = [ConnectionAttempt(at_ns, at_ns, "committed") for at_ns in paused_moments(history)]
+    for attempt in sorted([*history.connections, *pauses], key=lambda attempt: attempt.start_ns):
         if attempt.outcome == "committed":
             first, last = (failed[0], failed[-1]) if failed else (attempt, attempt)
             end_ns = attempt.end_ns - (attempt.start_ns - last.start_ns)

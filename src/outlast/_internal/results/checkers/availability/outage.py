@@ -11,6 +11,7 @@ import numpy as np
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.base.wording import rounded_seconds, seconds_beside
 from outlast._internal.results.checkers.availability.connections import with_new_connections
+from outlast._internal.results.checkers.availability.duties import paused_moments
 from outlast._internal.results.checkers.availability.healing import noting_healing
 from outlast._internal.results.checkers.availability.moments import primary_since_ns
 from outlast._internal.results.checkers.availability.per_fault import judged_per_fault
@@ -119,7 +120,7 @@ def _gaps(history: History, workload: str, lasting: bool, always_asking: bool) -
     """
     ops = history.ops
     writes, survived = requests_of(history, workload), durable_acks_of(history, workload, lasting=lasting)
-    acks = np.sort(ops.complete_ns[survived])
+    acks = np.sort(np.append(ops.complete_ns[survived], np.array(paused_moments(history), dtype=np.int64)))
     begin_ns = history.start_ns or (int(acks[0]) if len(acks) else 0)
     begin_ns = max(begin_ns, min((fault.started_ns for fault in history.faults), default=begin_ns))
     end_ns = max(begin_ns, history.end_ns or (int(acks[-1]) if len(acks) else 0))

@@ -1,0 +1,56 @@
+"""Combines the steps of the tour into the matrix of hosts and duties."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from outlast._internal.assess.cases import FailureCase
+from outlast._internal.assess.fix import failing
+from outlast._internal.assess.plan import RunnablePlan
+from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty, combined
+
+
+def coverage_of(plan: RunnablePlan, cases: Sequence[FailureCase]) -> tuple[HostDuty, ...]:
+    """Return each duty's state. A duty that several steps test is proved only if all of them proved it."""
+    duties = [duty for case in cases for duty in _duties_of(case)]
+    for failure in plan.not_selected:
+        duties += [replace(duty, reason="--only left its step out") for duty in failure.duties]
+    for left in plan.excluded:
+        duties += [
+            replace(duty, reason=left.reason, is_testable=left.shortens_list) for duty in left.failure.duties
+        ]
+    seen = {duty.duty for duty in duties}
+    for duty in plan.feature_duties:
+        if duty.duty not in seen:
+            duties.append(replace(duty, reason=duty.reason or "no step of the tour has probed it"))
+    # A port or a slot belongs to the whole cluster, until a host is blamed for its failure.
+    blamed = {duty.duty for duty in duties if duty.state == "failed"}
+    return tuple(
+        duty
+        for duty in combined(duties)
+        if duty.state == "failed" or duty.host != WHOLE_CLUSTER or duty.duty not in blamed
+    )
+
+
+def open_duties(coverage: Sequence[HostDuty]) -> list[HostDuty]:
+    """Return the duties that the plan could test and did not. They prevent a pass."""
+    return [
+        duty for duty in coverage if duty.state == "untested" and duty.is_testable and not duty.is_accepted
+    ]
+
+
+def _duties_of(case: FailureCase) -> Iterator[HostDuty]:
+    runs = case.first.outcomes
+    is_tolerated = bool(case.findings()) and not failing([case])
+    decided = [
+        duty for run in runs for duty in run.duties if duty.state != "untested" or not duty.is_testable
+    ]
+    for duty in decided:
+        yield replace(duty, is_accepted=is_tolerated and duty.state == "failed")
+    reason = "its step has not run"
+    if runs:
+        reason = runs[-1].gap or "its step ended at an earlier failure"
+    for duty in case.experiment.failure.duties:
+        if not any((duty.host, duty.duty) == (other.host, other.duty) for other in decided):
+            yield replace(duty, reason=reason, is_accepted=is_tolerated and case.is_accepted_by_name)

@@ -1,0 +1,62 @@
+"""``TourStep``: the key ``tour`` of the drills that an assessment writes for the steps of its tour."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from pydantic.dataclasses import dataclass
+
+from outlast._internal.base.config.fields import STRICT, DurationS, Line, Switch
+
+Move = Literal["switchover", "failover", "loss"]
+Steering = Literal["lag", "synchronous", "detach", "none"]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
+class WriteCarrier:
+    """A program between the clients and the primary: a proxy, a pooler, or a holder of a virtual address.
+
+    Attributes:
+        hosts: The hosts that run it, in the order in which they are expected to get the address.
+        address: The virtual address whose holder carries the writes, or "" if any instance may.
+        mover: The program that moves that address.
+        is_local: Whether only the instance on the primary's host can carry writes.
+        needs_majority: Whether the instances stop serving once half of them are down.
+    """
+
+    program: Line
+    hosts: tuple[Line, ...]
+    address: Line = ""
+    mover: Line = ""
+    is_local: Switch = False
+    needs_majority: Switch = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
+class TourStep:
+    """What a step of the tour does around the one fault of its drill's timeline.
+
+    Attributes:
+        kind: ``takeover`` injects the fault on the primary, ``handover`` on each instance of a program in turn, and
+            ``loss`` on the hosts that the timeline names.
+        primary: The node that is made the primary first, or "" for any node.
+        successor: The node that must take over.
+        move: How to make a node the primary: by that operator action, or by the loss of the current primary.
+        steering: How to keep the other standbys from being elected: they ``lag``, they stop being ``synchronous``,
+            or the proxy has to ``detach`` them.
+        diverges: Whether a lost primary gets WAL that no standby has, so that it must be rewound or rebuilt.
+        settle_s: How long the manager may need to record a change of roles.
+        switches_over: Whether a ``loss`` includes a switchover, which shows that the DCS still works.
+        is_cautious: Whether the step ends at the first failed duty, and never has two members down.
+    """
+
+    kind: Literal["takeover", "handover", "loss"]
+    primary: Line = ""
+    successor: Line = ""
+    move: Move = "switchover"
+    steering: Steering = "none"
+    diverges: Switch = True
+    settle_s: DurationS = 2.0
+    switches_over: Switch = False
+    is_cautious: Switch = False
+    carriers: tuple[WriteCarrier, ...] = ()

@@ -1,0 +1,216 @@
+"""Proves that each instance of a proxy carries the writes, and that another does so while it stays down."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from typing import Final
+
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config.tour import WriteCarrier
+from outlast._internal.base.wording import joined
+from outlast._internal.drill.run.injections import OpenInjection
+from outlast._internal.drill.run.tour.proofs import StepEndedError, StepProofs
+from outlast._internal.lab.interfaces.base import Killable
+from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts
+from outlast._internal.results.history.coverage import HostDuty, hands_over, serves
+
+_ELECTION_S: Final = 8.0
+"""How long an instance that is left alone needs to elect itself."""
+
+
+async def prove_handovers(proofs: StepProofs) -> None:
+    program = proofs.faults.planned.params["process"]
+    carrier = next(carrier for carrier in proofs.step.carriers if carrier.program == program)
+    instances = _Instances(proofs, carrier, await proofs.primary())
+    if not carrier.address:
+        await instances.leave_each_alone()
+    elif carrier.needs_majority or proofs.step.is_cautious:
+        await instances.stop_each_holder()
+    else:
+        await instances.stop_holders_in_turn()
+
+
+class _Instances:
+    """The instances of one program, under one primary."""
+
+    def __init__(self, proofs: StepProofs, carrier: WriteCarrier, primary: str) -> None:
+        self._proofs, self._carrier, self._primary = proofs, carrier, primary
+        self._stops: list[OpenInjection] = []
+
+    async def leave_each_alone(self) -> None:
+        """Stop all instances but one, for clients or an outer proxy that choose among them."""
+        proofs, program = self._proofs, self._carrier.program
+        for host in self._carrier.hosts:
+            others = [other for other in self._carrier.hosts if other != host]
+            stopped, running = ([host], others) if proofs.step.is_cautious else (others, [host])
+            since_ns = now_ns()
+            await self._stop(stopped, program)
+            downtime_s = await proofs.downtime_s(since_ns)
+            if downtime_s is None:
+                await self._fail_to_serve(running[0], f"{program} stopped on {joined(stopped)}")
+            else:
+                for other in stopped:
+                    reason = (
+                        f"the clients wrote through {joined(running)} while {program} on {other} stayed down"
+                    )
+                    proofs.prove(other, hands_over(program), reason, downtime_s=downtime_s)
+                await proofs.prove_path(self._primary, since_ns, stopped)
+            await self._start_again()
+        self._give_up_on_others()
+
+    async def stop_holders_in_turn(self) -> None:
+        """Pass the address down the order of priority, by leaving each holder down."""
+        proofs, program = self._proofs, self._carrier.program
+        holder, left = await self._first_holder(), list(self._carrier.hosts)
+        while left := [host for host in left if host != holder]:
+            holder = await self._hand_over(holder, left)
+        await self._start_again()
+        if holder in await self._holders():
+            await self._hand_over(holder, [host for host in self._carrier.hosts if host != holder])
+            await self._start_again()
+        else:
+            proofs.prove(
+                holder, hands_over(program), f"{holder} gave the address up when another host came back"
+            )
+
+    async def stop_each_holder(self) -> None:
+        """Move the address with one instance down at a time."""
+        hosts, left = self._carrier.hosts, list(self._carrier.hosts)
+        holder = await self._first_holder()
+        while left:
+            if holder not in left:
+                if self._proofs.step.is_cautious or not await self._elect(left[0]):
+                    break
+                holder = left[0]
+            left.remove(holder)
+            await self._hand_over(holder, [host for host in hosts if host != holder])
+            await self._start_again()
+            holder = next(iter(await self._holders()), holder)
+        self._give_up_on_others()
+
+    async def _first_holder(self) -> str:
+        holders = await self._settled_holders()
+        for host in holders[1:]:
+            reason = f"{holders[0]} and {host} both hold {self._carrier.address}"
+            self._proofs.fail(host, hands_over(self._carrier.mover), reason)
+        if len(holders) != 1:
+            raise StepEndedError(f"{self._carrier.address} does not have exactly one holder")
+        await self._proofs.prove_path(self._primary, now_ns())
+        return holders[0]
+
+    async def _hand_over(self, holder: str, others: Sequence[str]) -> str:
+        """Stop the program on the holder of the address. Return the host that has the address then, or should."""
+        proofs, carrier = self._proofs, self._carrier
+        # The mover stops too, so that its host cannot take the address back when the next proxy stops.
+        for program in dict.fromkeys((carrier.program, carrier.mover)):
+            since_ns = now_ns()
+            await self._stop([holder], program)
+            downtime_s = await proofs.downtime_s(since_ns)
+            holders = await self._settled_holders(is_awaited=downtime_s is not None)
+            if holder in holders:
+                await self._note_kept_address(holder, program, has_clients=downtime_s is not None)
+                continue
+            reason = f"{holder} gave up {carrier.address} when its {program} stopped"
+            proofs.prove(holder, hands_over(program), reason, downtime_s=downtime_s)
+            successor = next(iter(holders), others[0])
+            await self._judge(successor, holders, since_ns, has_clients=downtime_s is not None)
+            if not proofs.step.is_cautious:
+                await self._stop([holder], carrier.mover)
+            return successor
+        raise StepEndedError(f"{holder} keeps {carrier.address}")
+
+    async def _note_kept_address(self, holder: str, program: str, *, has_clients: bool) -> None:
+        if has_clients and await self._runs(holder, program):
+            reason = f"a script on {holder} starts {program} again, so it cannot be left down"
+            self._proofs.record(HostDuty(holder, hands_over(program), reason=reason, is_testable=False))
+        else:
+            reason = f"{holder} kept {self._carrier.address} while its {program} stayed down"
+            self._proofs.fail(holder, hands_over(program), reason)
+
+    async def _judge(self, host: str, holders: Sequence[str], since_ns: int, *, has_clients: bool) -> None:
+        """Judge the host whose turn it is to hold the address."""
+        proofs, carrier = self._proofs, self._carrier
+        if not holders:
+            reason = f"{host} did not bring up {carrier.address} when its turn came"
+            await proofs.fail_with_log(host, serves(carrier.mover), reason, since_ns)
+        elif len(holders) > 1:
+            proofs.fail(holders[-1], serves(carrier.mover), f"{joined(holders)} all took {carrier.address}")
+        elif has_clients:
+            await proofs.prove_path(self._primary, since_ns)
+        else:
+            await self._fail_to_serve(host, f"{carrier.address} on {host}")
+
+    async def _fail_to_serve(self, host: str, situation: str) -> None:
+        proofs = self._proofs
+        outermost = next(other for other in proofs.step.carriers if other.address == self._carrier.address)
+        program = outermost.program if self._carrier.address else self._carrier.program
+        reason = (
+            f"with {situation}, the clients could not write to {self._primary} within {proofs.limit_s:g} s"
+        )
+        await proofs.blame_path(host, serves(program), reason, self._primary)
+
+    async def _elect(self, host: str) -> bool:
+        """Restart all other instances, so that the host leads them. Return whether it got the address."""
+        proofs, since_ns = self._proofs, now_ns()
+        others, holders = [other for other in self._carrier.hosts if other != host], await self._holders()
+        await self._stop(sorted(others, key=lambda other: other in holders), self._carrier.mover)
+        stop = self._stops[0]
+        await asyncio.sleep(_ELECTION_S)
+        await self._heal()
+        has_clients = await proofs.downtime_s(now_ns()) is not None
+        proofs.faults.note_pause(stop, since_ns, now_ns())  # without a majority, nothing serves by design
+        holders = await self._settled_holders(is_awaited=has_clients)
+        await self._judge(next(iter(holders), host), holders, now_ns(), has_clients=has_clients)
+        await self._start_again()
+        return host in holders
+
+    def _give_up_on_others(self) -> None:
+        """Record the duties that this order of stops could not reach."""
+        proofs, carrier = self._proofs, self._carrier
+        seen = {(duty.host, duty.duty) for duty in proofs.duties}
+        for host in carrier.hosts:
+            for duty in (serves(carrier.program), hands_over(carrier.program)):
+                if (host, duty) not in seen:
+                    reason = f"{host} carries the writes only while several other hosts are down"
+                    proofs.record(HostDuty(host, duty, reason=reason, is_testable=False))
+
+    async def _holders(self) -> list[str]:
+        holders = await self._proofs.holders_of(self._carrier.address)
+        return [host for host in self._carrier.hosts if host in holders]
+
+    async def _settled_holders(self, *, is_awaited: bool = True) -> list[str]:
+        holders: list[str] = []
+
+        async def unsettled() -> str:
+            holders[:] = await self._holders()
+            return "" if len(holders) == 1 else "the address is moving"
+
+        await self._proofs.wait(unsettled, self._proofs.limit_s if is_awaited else 0)
+        return holders
+
+    async def _runs(self, host: str, program: str) -> bool:
+        cluster = self._proofs.cluster
+        return not isinstance(cluster, Killable) or bool(await cluster.process_ids(host, program))
+
+    async def _stop(self, hosts: Sequence[str], program: str) -> None:
+        self._proofs.check_may_go_on()
+        faults = self._proofs.faults
+        for host in hosts:
+            if await self._runs(host, program):  # a unit may have stopped together with one that it requires
+                self._stops.append(await faults.start("service_stop", [host], process=program))
+
+    async def _heal(self) -> None:
+        cluster, stops, self._stops = self._proofs.cluster, self._stops, []
+        for stop in stops:
+            await self._proofs.faults.heal(stop)
+        if isinstance(cluster, HasSealedHosts):
+            for host in {stop.injection.targets[0] for stop in stops}:
+                await cluster.start_services(host)
+
+    async def _start_again(self) -> None:
+        await self._heal()
+        if trouble := await self._proofs.health_trouble():
+            raise StepEndedError(trouble)
+        if not await self._proofs.survives_failback(now_ns()):
+            raise StepEndedError(f"the clients cannot write although {self._carrier.program} runs again")

@@ -1,0 +1,62 @@
+"""Proves that the cluster works without some of its hosts, and that they come back."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import Sequence
+
+from outlast._internal.base.clock import now_ns, seconds_until
+from outlast._internal.base.errors import HostError, StalledError
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import joined
+from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.drill.run.tour.proofs import StepProofs
+from outlast._internal.drill.run.tour.rejoin import prove_return
+from outlast._internal.drill.run.tour.steering import settle
+from outlast._internal.drill.run.tour.takeover import prove_new_primary
+from outlast._internal.results.history.coverage import LOSS_SURVIVED, WHOLE_CLUSTER, survives_loss_of
+
+
+async def prove_loss(proofs: StepProofs) -> None:
+    await settle(proofs)
+    faults, planned = proofs.faults, proofs.faults.planned
+    hosts = await resolve(planned.on, proofs.cluster, random.Random(0))
+    before = await proofs.cluster.view()
+    fault = await faults.start(planned.fault, hosts, **planned.params)
+    since_ns = faults.record(fault).started_ns
+    downtime_s = await proofs.downtime_s(since_ns)
+    if not isinstance(planned.heal, str):  # a primary that has lost the DCS goes on writing for a while
+        await asyncio.sleep(seconds_until(since_ns + int(planned.heal * NS_PER_S)))
+    has_clients = downtime_s is not None and await proofs.downtime_s(since_ns) is not None
+    after, trouble = await proofs.cluster.view(), ""
+    if not has_clients or after.primary is None:
+        trouble = f"the clients could not write within {proofs.limit_s:g} s"
+    elif before.primary in hosts:
+        await prove_new_primary(proofs, after.primary, hosts, since_ns, has_clients=True)
+    elif after.node(after.primary).timeline != before.node(str(before.primary)).timeline:
+        trouble = f"the primary {before.primary} stepped down"
+    elif proofs.step.switches_over:
+        trouble = await _switchover_trouble(proofs, after.primary, hosts)
+    else:
+        await proofs.prove_path(after.primary, since_ns, hosts)
+    host, duty = (
+        (hosts[0], LOSS_SURVIVED) if len(hosts) == 1 else (WHOLE_CLUSTER, survives_loss_of(len(hosts)))
+    )
+    if trouble:
+        proofs.fail(host, duty, f"without {joined(hosts)}, {trouble}")
+    else:
+        proofs.prove(host, duty, f"the cluster worked without {joined(hosts)}", downtime_s=downtime_s)
+    await prove_return(proofs, fault, await proofs.primary(), None, has_clients=has_clients)
+
+
+async def _switchover_trouble(proofs: StepProofs, primary: str, down: Sequence[str]) -> str:
+    """Change the primary, which needs the DCS. Writes alone may go on without it, as in Patroni's failsafe mode."""
+    since_ns = now_ns()
+    try:
+        await proofs.faults.heal(await proofs.faults.start("switchover", [primary]))
+    except (StalledError, HostError) as error:
+        return f"the manager could not change the primary: {error.message}"
+    has_clients = await proofs.downtime_s(since_ns) is not None
+    await prove_new_primary(proofs, await proofs.primary(), down, since_ns, has_clients=has_clients)
+    return ""

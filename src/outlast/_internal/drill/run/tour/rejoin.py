@@ -1,0 +1,95 @@
+"""Brings lost hosts back, and proves that they rejoin the cluster."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.drill.run.injections import OpenInjection
+from outlast._internal.drill.run.tour.proofs import StepEndedError, StepProofs
+from outlast._internal.lab.interfaces.base import OperatedByHand
+from outlast._internal.lab.interfaces.hooks import LeavesNodesDown
+from outlast._internal.results.history.coverage import REJOINS, HostDuty
+
+BY_OPERATOR: Final = "by an operator"
+
+
+async def prove_return(
+    proofs: StepProofs, fault: OpenInjection, primary: str, own_marker: int | None, *, has_clients: bool
+) -> None:
+    """Heal the loss of some hosts, and prove that all their programs work again.
+
+    Args:
+        own_marker: A write that only the lost primary should have.
+        has_clients: Whether the clients could write while the hosts were away.
+    """
+    hosts, since_ns = fault.injection.targets, now_ns()
+    has_diverged = own_marker is not None and not await proofs.markers.is_on(primary, own_marker)
+    await proofs.faults.heal(fault)
+    rejoined = [await _rejoin(proofs, host, primary, has_diverged=has_diverged) for host in hosts]
+    if proofs.runbook and all(rejoined):
+        await proofs.runbook.set_attached([*hosts, *proofs.detached], on=True)
+        proofs.detached = ()
+    proofs.moved_ns = now_ns()
+    if (
+        proofs.has_timed_out
+    ):  # another duty has failed, so these hosts are not to blame for the cluster's health
+        trouble = ""
+    else:
+        trouble = await proofs.health_trouble()
+    for duty in filter(None, rejoined):
+        if trouble:
+            reason = f"the cluster was not healthy after {duty.host} came back: {trouble}"
+            await proofs.fail_with_log(duty.host, REJOINS, reason, since_ns)
+        else:
+            proofs.record(duty)
+    if proofs.has_timed_out:
+        raise StepEndedError("the cluster is not healthy")
+    if await proofs.survives_failback(proofs.moved_ns, None if has_clients else proofs.step.settle_s):
+        await proofs.prove_path(primary, proofs.moved_ns)
+        return
+    if has_clients:
+        reason = f"the clients could not write after {' and '.join(hosts)} came back"
+        await proofs.blame_path(hosts[0], REJOINS, reason, primary)
+    raise StepEndedError("the clients cannot write")
+
+
+async def _rejoin(proofs: StepProofs, host: str, primary: str, *, has_diverged: bool) -> HostDuty | None:
+    """Wait until a host's server replays a new write. Return what that proves, or None after recording a failure."""
+    cluster, since_ns = proofs.cluster, now_ns()
+    if host not in proofs.nodes:
+        return HostDuty(host, REJOINS, "proved", f"{host} started its programs when it booted")
+    label, trouble = BY_OPERATOR if isinstance(cluster, OperatedByHand) else "", ""
+    if isinstance(cluster, LeavesNodesDown) and await cluster.awaits_operator(host):
+        label, trouble = BY_OPERATOR, await _rebuild(proofs, host, primary)
+    if not trouble:
+        marker = await proofs.markers.write(primary)
+        trouble = await proofs.wait(lambda: proofs.replay_trouble(host, marker), proofs.recovery_s)
+    how = "after it had diverged" if has_diverged else "after it was away"
+    if trouble:
+        await proofs.fail_with_log(
+            host, REJOINS, f"{host} did not rejoin {primary} {how}: {trouble}", since_ns
+        )
+        proofs.has_timed_out = True
+        return None
+    if proofs.step.kind == "takeover" and not has_diverged:
+        reason = f"{host} came back, but it had not diverged"
+        return HostDuty(host, REJOINS, reason=reason, is_testable=proofs.step.diverges)
+    reason = f"{host} replayed a new write of {primary} {how}"
+    if label:
+        reason += "; rejoining is an operator's job here, so Outlast did it"
+    return HostDuty(host, REJOINS, "proved", reason, label)
+
+
+async def _rebuild(proofs: StepProofs, node: str, primary: str) -> str:
+    """Do the operator's job, and return why that failed, or ""."""
+    if proofs.runbook is None:
+        reason = f"only your operator may bring {node} back"
+        proofs.record(HostDuty(node, REJOINS, reason=reason, is_testable=False))
+        raise StepEndedError(reason)
+    try:
+        await proofs.runbook.rebuild(node, primary)
+    except ClusterError as error:
+        return error.message
+    return ""

@@ -1,0 +1,126 @@
+"""Decides which standby succeeds the primary, by holding the others back. The successor itself gets no help."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from dataclasses import dataclass
+from typing import Final
+
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.drill.run.injections import OpenInjection
+from outlast._internal.drill.run.tour.proofs import StepEndedError, StepProofs
+
+_ARRIVAL_S: Final = 3.0
+_AWAITED: Final = ("sync", "quorum")
+
+
+@dataclass(frozen=True, slots=True)
+class LostPrimary:
+    """A primary that the tour has taken away.
+
+    Attributes:
+        marker: A write that only this node has, or None.
+        is_decided: Whether the manager can have no good reason to elect another node than the successor.
+    """
+
+    node: str
+    fault: OpenInjection
+    at_ns: int
+    marker: int | None
+    is_decided: bool
+
+
+async def settle(proofs: StepProofs) -> None:
+    """After a change of roles, wait until the manager is ready for the next."""
+    proofs.check_may_go_on()
+    if not proofs.moved_ns:
+        return
+
+    async def unprotected() -> str:
+        if proofs.cluster.spec.sync == "off" or await _awaited(proofs):
+            return ""
+        proofs.moved_ns = now_ns()
+        return "no standby is synchronous"
+
+    if trouble := await proofs.health_trouble() or await proofs.wait(unprotected, proofs.recovery_s):
+        raise StepEndedError(trouble)
+    await asyncio.sleep(max(0.0, proofs.step.settle_s - seconds_between(proofs.moved_ns, now_ns())))
+    proofs.moved_ns = 0
+
+
+async def make_synchronous(proofs: StepProofs, primary: str, node: str) -> bool:
+    """Cut the other standbys off until the manager makes a node synchronous. Return whether it stays so."""
+    others = [other for other in proofs.nodes if other not in (primary, node)]
+    if others and node not in await _awaited(proofs):
+        began_ns = now_ns()
+        async with proofs.faults.replication_cut(primary, others) as cut:
+            marker = await proofs.markers.write(primary)
+
+            async def passed_over() -> str:
+                if not await proofs.markers.is_on(node, marker):
+                    return "it replicates through another standby"
+                if node in await _awaited(proofs):
+                    return ""
+                await proofs.markers.disconnect_lagging(primary, marker)
+                return "it is not synchronous"
+
+            await proofs.wait(passed_over, proofs.step.settle_s * (1 + len(others)))
+        proofs.faults.note_pause(cut, began_ns, now_ns())
+        proofs.moved_ns = now_ns()
+        await settle(proofs)
+    return node in await _awaited(proofs)
+
+
+async def lose_primary(proofs: StepProofs, primary: str, successor: str) -> LostPrimary:
+    """Take the primary away, at a moment when the successor has every commit of the clients."""
+    step, faults, markers = proofs.step, proofs.faults, proofs.markers
+    others = [node for node in proofs.nodes if node not in (primary, successor)]
+    lags = await _prepare_election(proofs, primary, successor, others)
+    is_decided, marker, paused_ns = not others, None, now_ns()
+    async with contextlib.AsyncExitStack() as preparations:
+        if lags or step.diverges:
+            await preparations.enter_async_context(markers.clients_paused(primary))
+            for node in (successor, *others):
+                if not await _receives_write(proofs, primary, node):
+                    raise StepEndedError(f"{node} does not keep up with {primary}")
+        if lags:
+            await preparations.enter_async_context(faults.replication_cut(primary, others))
+            is_decided = await _receives_write(proofs, primary, successor)
+        if step.diverges:
+            uncut = [successor] if lags else [successor, *others]
+            await preparations.enter_async_context(faults.replication_cut(primary, uncut))
+            marker = await markers.write(primary)
+        fault = await faults.start(faults.planned.fault, [primary], **faults.planned.params)
+        at_ns = faults.record(fault).started_ns
+        faults.note_pause(fault, paused_ns, at_ns)
+    return LostPrimary(primary, fault, at_ns, marker, is_decided)
+
+
+async def _prepare_election(proofs: StepProofs, primary: str, successor: str, others: list[str]) -> bool:
+    """Hold the other standbys back as far as that takes time, and return whether they must also lag."""
+    await settle(proofs)
+    steering, lags = proofs.step.steering, proofs.step.steering == "lag"
+    if steering == "synchronous":
+        lags = await make_synchronous(proofs, primary, successor)
+    elif steering == "detach" and proofs.runbook:
+        proofs.detached = [node for node in proofs.runbook.preferred_to(successor) if node != primary]
+        if proofs.detached:
+            await proofs.runbook.set_attached(proofs.detached, on=False)
+            await asyncio.sleep(proofs.step.settle_s)
+    if await proofs.downtime_s(now_ns()) is None:
+        raise StepEndedError("the clients cannot write")
+    return lags and bool(others)
+
+
+async def _receives_write(proofs: StepProofs, primary: str, node: str) -> bool:
+    marker = await proofs.markers.write(primary)
+
+    async def lacking() -> str:
+        return "" if await proofs.markers.is_on(node, marker) else "it lacks the marker"
+
+    return not await proofs.wait(lacking, _ARRIVAL_S)
+
+
+async def _awaited(proofs: StepProofs) -> list[str]:
+    return [node.name for node in (await proofs.cluster.view()).nodes if node.sync in _AWAITED]

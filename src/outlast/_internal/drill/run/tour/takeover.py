@@ -1,0 +1,114 @@
+"""Proves that a standby takes over, that the others follow it, and that the lost primary rejoins."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import StalledError
+from outlast._internal.drill.run.tour.proofs import StepEndedError, StepProofs
+from outlast._internal.drill.run.tour.rejoin import prove_return
+from outlast._internal.drill.run.tour.steering import LostPrimary, lose_primary, make_synchronous, settle
+from outlast._internal.results.history.coverage import LOSS_SURVIVED, TAKES_OVER, HostDuty
+
+
+async def make_primary(proofs: StepProofs, node: str) -> None:
+    """Bring a node into the role in which a step tests it. What goes wrong on the way counts like any other duty."""
+    primary = await proofs.primary()
+    if primary == node:
+        return
+    if proofs.step.move == "loss":
+        await _fail_over(proofs, primary, node)
+    else:
+        await switch_over(proofs, primary, node)
+    if await proofs.primary() != node:
+        raise StepEndedError(f"{node} could not be made the primary")
+
+
+async def prove_takeover(proofs: StepProofs) -> None:
+    successor = proofs.step.successor
+    lost = await _fail_over(proofs, await proofs.primary(), successor)
+    elected = await proofs.primary()
+    if elected == successor or lost.is_decided:
+        return
+    if proofs.step.move == "loss":
+        reason = f"the manager prefers {elected}, and Outlast cannot ask it for a switchover"
+        proofs.record(HostDuty(successor, TAKES_OVER, reason=reason, is_testable=False))
+        return
+    downtime_s = await switch_over(proofs, elected, successor)
+    reason = f"the manager elected {elected}, so {successor} took over in a switchover"
+    proofs.prove(successor, TAKES_OVER, reason, "by switchover", downtime_s)
+
+
+async def switch_over(proofs: StepProofs, primary: str, node: str) -> float:
+    """Ask the manager to promote a node, and return the downtime. Raises StepEndedError if that fails."""
+    await settle(proofs)
+    if (proofs.step.move, proofs.step.steering) == ("switchover", "synchronous"):
+        await make_synchronous(proofs, primary, node)
+    since_ns = now_ns()
+    try:
+        await proofs.faults.heal(await proofs.faults.start(proofs.step.move, [primary], to=node))
+    except StalledError as error:
+        reason = f"{node} did not take over from {primary} in a switchover: {error.message}"
+        await proofs.fail_with_log(node, TAKES_OVER, reason, since_ns)
+        raise StepEndedError(f"{node} could not be made the primary") from error
+    if (promoted := await proofs.primary()) != node:
+        reason = f"{promoted} took over in a switchover that was meant for {node}"
+        await proofs.fail_with_log(node, TAKES_OVER, reason, since_ns)
+        raise StepEndedError(f"{node} could not be made the primary")
+    downtime_s = await proofs.downtime_s(since_ns)
+    await prove_new_primary(proofs, node, (), since_ns, has_clients=downtime_s is not None)
+    if downtime_s is None:
+        raise StepEndedError(f"the clients cannot write to {node}")
+    return downtime_s
+
+
+async def prove_new_primary(
+    proofs: StepProofs, primary: str, down: Collection[str], since_ns: int, *, has_clients: bool
+) -> None:
+    """Prove the duties of all the other parts under a node that has just been promoted."""
+    if not has_clients:
+        reason = f"{primary} was promoted, but the clients could not write within {proofs.limit_s:g} s"
+        await proofs.blame_path(primary, TAKES_OVER, reason, primary)
+    await proofs.prove_followers(primary, down, since_ns)
+    proofs.moved_ns = now_ns()
+    if has_clients:
+        await proofs.prove_path(primary, since_ns, down)
+
+
+async def _fail_over(proofs: StepProofs, primary: str, successor: str) -> LostPrimary:
+    lost = await lose_primary(proofs, primary, successor)
+    downtime_s = await proofs.downtime_s(lost.at_ns)
+    elected = await _elected(proofs, lost)
+    if downtime_s is None and elected:
+        # A failover may miss the limit and still work. The check of the downtime reports that.
+        downtime_s = await proofs.downtime_s(lost.at_ns, proofs.cluster.model.outage_s)
+    if elected is None:
+        waited_s = seconds_between(lost.at_ns, now_ns())
+        reason = f"{successor} had not taken over {waited_s:.0f} s after {primary} was lost"
+        await proofs.fail_with_log(successor, TAKES_OVER, reason, lost.at_ns)
+        proofs.fail(primary, LOSS_SURVIVED, f"the cluster had no primary without {primary}")
+        raise StepEndedError("no node took over")
+    is_passed_over = lost.is_decided and elected != successor
+    if is_passed_over:
+        reason = f"{successor} had the most WAL when {primary} was lost, but {elected} took over"
+        await proofs.fail_with_log(successor, TAKES_OVER, reason, lost.at_ns)
+    if downtime_s is not None:
+        reason = f"{elected} took over by itself when {primary} was lost"
+        proofs.prove(elected, TAKES_OVER, reason, downtime_s=downtime_s)
+        proofs.prove(primary, LOSS_SURVIVED, reason)
+    # A successor that was passed over is ahead of the new primary, so it need not be able to follow.
+    down = [primary, successor] if is_passed_over else [primary]
+    await prove_new_primary(proofs, elected, down, lost.at_ns, has_clients=downtime_s is not None)
+    await prove_return(proofs, lost.fault, elected, lost.marker, has_clients=downtime_s is not None)
+    return lost
+
+
+async def _elected(proofs: StepProofs, lost: LostPrimary) -> str | None:
+    """Return the new primary. Wait for as long as the cluster's timeouts allow, even past the limit on downtime."""
+
+    async def vacant() -> str:
+        return "no new primary" if (await proofs.cluster.view()).primary in (None, lost.node) else ""
+
+    left_s = proofs.cluster.model.outage_s - seconds_between(lost.at_ns, now_ns())
+    return None if await proofs.wait(vacant, max(left_s, proofs.step.settle_s)) else await proofs.primary()

@@ -1,0 +1,113 @@
+"""Does for the tour what repmgr and Pgpool-II leave to an operator: rebuilds a node, and attaches it to the proxy."""
+
+from __future__ import annotations
+
+import hashlib
+import secrets
+from collections.abc import Collection, Sequence
+from shlex import join, quote
+from typing import TYPE_CHECKING, Final
+
+from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.base.secrets import redacted_value
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.deployment.model.pgpool import PgpoolInstance
+from outlast._internal.deployment.services import HostService, running
+from outlast._internal.deployment.stack.first_boot import rebuild_script
+from outlast._internal.lab.interfaces import operator_log
+from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.sandbox.hosts import run_on
+
+if TYPE_CHECKING:
+    from outlast._internal.places.as_written.running.control import HostControl
+
+_REBUILD_S: Final = 90.0
+_PCP_S: Final = 20.0
+_PCP_FILE: Final = "/etc/pgpool2/pcp.conf"
+_DOWN: Final = "3"
+"""The status of a detached server in the output of pcp_node_info."""
+
+
+class LabRunbook:
+    """Implements ``Runbook``. Pgpool-II's files hold only hashes, so it adds a PCP login of its own."""
+
+    def __init__(self, control: HostControl) -> None:
+        self._control, self._stack = control, stack_of(control.spec)
+        self._pools = running(self._stack, "pgpool")
+        self._user, self._password = f"outlast{secrets.token_hex(4)}", secrets.token_hex(16)
+
+    async def rebuild(self, node: str, primary: str) -> None:
+        with operator_log.recording(self._control.lab.folder, "rejoin", node) as steps:
+            await self._run(node, rebuild_script(self._stack, node, primary), _REBUILD_S)
+            steps.append(f"copied the data of {primary}")
+
+    def preferred_to(self, node: str) -> Sequence[str]:
+        order = list(self._numbers(self._pools[0])) if self._pools else []
+        return order[: order.index(node)] if node in order else ()
+
+    async def detached(self, nodes: Collection[str]) -> Sequence[str]:
+        found: list[str] = []
+        for pool in self._powered_pools():
+            found += await self._detached_from(pool, nodes)
+        return sorted(set(found))
+
+    async def set_attached(self, nodes: Collection[str], on: bool) -> None:
+        pools = self._powered_pools()
+        if pools and PgpoolInstance.as_run(pools[0]).is_on("use_watchdog"):
+            # The watchdog tells the other instances. Avoid one that may have just booted.
+            pools = [min(pools, key=lambda pool: pool.host.name in nodes)]
+        for pool in pools:
+            down = await self._detached_from(pool, nodes)
+            changed = [node for node in nodes if (node in down) == on]
+            await self._pcp(pool, "pcp_attach_node" if on else "pcp_detach_node", changed)
+
+    def _powered_pools(self) -> list[HostService]:
+        return [pool for pool in self._pools if self._control.lab.hosts[pool.host.name].is_on]
+
+    def _numbers(self, pool: HostService) -> dict[str, int]:
+        """Return the number under which an instance knows each node, in ascending order."""
+        hosts = {str(own.ip): host.name for host in self._stack.hosts for own in host.addresses}
+        numbers = {}
+        for backend in PgpoolInstance.as_run(pool).backends:
+            if name := hosts.get(self._stack.address_of(backend.host)):
+                numbers[name] = backend.number
+        return numbers
+
+    async def _detached_from(self, pool: HostService, nodes: Collection[str]) -> list[str]:
+        lines = await self._pcp(pool, "pcp_node_info", nodes)
+        return [node for node, line in lines.items() if line.split()[2:3] == [_DOWN]]
+
+    async def _pcp(self, pool: HostService, command: str, nodes: Collection[str]) -> dict[str, str]:
+        """Run a PCP command for each node that the instance knows, and return the line that it prints for each."""
+        numbers = {node: number for node, number in self._numbers(pool).items() if node in nodes}
+        if not numbers:
+            return {}
+        instance = PgpoolInstance.as_run(pool)
+        argv = [command, "-w", "-U", self._user, "-p", instance["pcp_port"].text or "9898"]
+        if directory := instance["pcp_socket_dir"].text.split(",")[0]:
+            argv += ["-h", directory]
+        entry = f"{self._user}:{hashlib.md5(self._password.encode(), usedforsecurity=False).hexdigest()}"
+        lines = ["export PCPPASSFILE=/tmp/outlast.pcppass", "umask 077", "mkdir -p /etc/pgpool2"]
+        lines.append(f"echo '*:*:{self._user}:{self._password}' > $PCPPASSFILE")
+        for path in map(quote, {_PCP_FILE, *pool.host.matching("/etc/*pcp.conf")}):
+            lines.append(f"grep -qs ^{self._user}: {path} || printf '\\n{entry}\\n' >> {path}")
+        lines += [join([*argv, "-n", str(number)]) for number in numbers.values()]
+        output = await self._run(pool.host.name, "\n".join(lines), _PCP_S)
+        return dict(zip(numbers, output.splitlines(), strict=False))
+
+    async def _run(self, host: str, script: str, timeout_s: float) -> str:
+        try:
+            # The script holds passwords, so it goes through stdin.
+            done = await run_on(
+                self._control.lab.hosts[host],
+                *("bash", "-ec", 'eval "$(cat)"'),
+                user="postgres",
+                timeout_s=scaled(timeout_s),
+                stdin=script.encode(),
+            )
+        except (TimeoutError, HostError) as error:
+            raise ClusterError(f"the operator's command on {host} did not finish") from error
+        if done.code:
+            output = " ".join(redacted_value(done.stderr or done.stdout).split())[-300:]
+            raise ClusterError(f"the operator's command on {host} failed: {output}")
+        return done.stdout

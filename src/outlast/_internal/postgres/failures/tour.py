@@ -1,0 +1,190 @@
+"""Derives the duties of a cluster's redundant parts, and plans the steps of the tour that prove them.
+
+Each step starts from a healthy cluster and needs no other step, so steps run in parallel, and one mistake hides no
+other. Their number grows with the number of hosts, and none has more than two failovers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from outlast._internal.base.config.tour import TourStep, WriteCarrier
+from outlast._internal.base.wording import joined
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.postgres.failures.standard import FailureCatalog
+from outlast._internal.postgres.failures.steps import BRIEF_S, START_S, Step, step
+from outlast._internal.results.history.coverage import (
+    FOLLOWS,
+    LOSS_SURVIVED,
+    REJOINS,
+    TAKES_OVER,
+    TOUR,
+    WHOLE_CLUSTER,
+    HostDuty,
+    hands_over,
+    serves,
+    survives_loss_of,
+)
+
+_SURVIVES_TWO: Final = 5
+"""The size from which a group keeps its majority without two members."""
+_HANDOVER_S: Final = 6
+"""The typical time of one handover, for the estimate of a step's duration."""
+
+
+def with_tour(catalog: FailureCatalog) -> list[FailureMode]:
+    """Return a cluster's failures with the steps of its tour. The failures that the tour covers are marked."""
+    tour = _TourPlan(catalog)
+    first, *others = (replace(failure, covered_by=tour.covering(failure)) for failure in catalog.failures())
+    steps = [replace(failure, assumes=first.assumes) for failure in tour.steps]
+    return [first, *steps, *others]
+
+
+class _TourPlan:
+    def __init__(self, catalog: FailureCatalog) -> None:
+        self._catalog, self._spec, self._common = catalog, catalog.spec, catalog.tour_step()
+        self._first = self._spec.primary().name
+        self._nodes = [self._first, *(node.name for node in catalog.standbys)]
+        self._voters = [member.name for member in self._spec.dcs]
+        self._ring = [self._first, *catalog.candidates()] if catalog.can_fail_over() else []
+        self._takeovers = list(map(self._takeover, self._ring, [*self._ring[1:], self._first]))
+        self._losses = {host: self._loss([host]) for host in self._spare_hosts()}
+        self._handovers = {
+            carrier.program: list(self._handovers_of(carrier)) for carrier in self._common.carriers
+        }
+
+    @property
+    def steps(self) -> list[FailureMode]:
+        handovers = [failure for failures in self._handovers.values() for failure in failures]
+        return [*self._takeovers, *handovers, *self._losses.values(), *self._double_losses()]
+
+    def covering(self, failure: FailureMode) -> tuple[str, ...]:
+        """Return the steps that together make a failure needless, or ()."""
+        name, entry = failure.drill.name, failure.drill.timeline[0]
+        steps: Sequence[FailureMode] = ()
+        if name in ("switchover", "second-failover") and self._common.move != "loss":
+            steps = self._takeovers
+        elif name == "rolling-reboot" and self._catalog.restarts_postgres and self._boots_every_host():
+            steps = [*self._takeovers, *self._losses.values()]
+        elif len(failure.drill.timeline) > 1:
+            steps = ()
+        elif entry.fault == "service_stop":
+            steps = self._handovers.get(str(entry.params["process"]), ())
+        elif name in (f"{entry.on}-power-off", "dcs-host-power-off") and entry.on in self._losses:
+            steps = [self._losses[entry.on]]
+        return tuple(covering.drill.name for covering in steps)
+
+    def _boots_every_host(self) -> bool:
+        return {*self._ring, *self._losses} >= {*self._nodes, *self._catalog.circumstances.other_hosts}
+
+    def _takeover(self, primary: str, successor: str) -> FailureMode:
+        duties = [(successor, TAKES_OVER), (primary, REJOINS), (primary, LOSS_SURVIVED)]
+        duties += [(node, FOLLOWS) for node in self._nodes if node not in (primary, successor)]
+        for carrier in self._common.carriers:
+            if carrier.is_local and successor in carrier.hosts:
+                duties.append((successor, serves(carrier.program)))
+            elif len(carrier.hosts) == 1 and not carrier.is_local:
+                duties.append((carrier.hosts[0], serves(carrier.program)))
+        failure = self._step(
+            f"{primary}-to-{successor}",
+            f"{primary} loses power as the primary; {successor} takes over, and {primary} rejoins",
+            replace(self._common, kind="takeover", primary=primary, successor=successor),
+            step("host_power_off", "primary", "after_failover"),
+            self._catalog.failover_s + BRIEF_S,
+            duties,
+        )
+        detours = tuple(node for node in self._ring if node not in (primary, successor))
+        blocked = self._catalog.blocked_commits()
+        return replace(failure, needs_failover=True, needs_manual_recovery=blocked, detours=detours[:1])
+
+    def _handovers_of(self, carrier: WriteCarrier) -> Iterator[FailureMode]:
+        """Yield the steps that stop each instance of a program in turn.
+
+        Whatever moves an address takes the clients through every host's proxies, and does so under each primary.
+        A proxy behind that address therefore needs to hand over under one primary only.
+        """
+        if carrier.is_local or len(carrier.hosts) < 2:
+            return
+        primaries, program = self._ring or [self._first], carrier.program
+        beside = [other for other in self._common.carriers if other.address == carrier.address]
+        if carrier.address and len(beside) > 1:
+            primaries = (primaries[1:] or primaries) if program == carrier.mover else primaries[:1]
+        duties = [(host, duty(program)) for duty in (serves, hands_over) for host in carrier.hosts]
+        if carrier.address:
+            duties += [(host, serves(other.program)) for other in beside for host in other.hosts]
+        for primary in primaries:
+            yield self._step(
+                f"{program}-under-{primary}",
+                f"{program} stays down on each host in turn, while {primary} is the primary",
+                replace(self._common, kind="handover", primary=primary),
+                step("service_stop", carrier.hosts[0], _HANDOVER_S, process=program),
+                _HANDOVER_S * len(carrier.hosts),
+                duties,
+            )
+
+    def _spare_hosts(self) -> list[str]:
+        """Return the redundant hosts that no takeover powers off."""
+        if not self._ring:
+            return []
+        hosts = [*self._nodes, *self._catalog.redundant_hosts()]
+        return [host for host in dict.fromkeys(hosts) if host not in self._ring]
+
+    def _loss(self, hosts: Sequence[str]) -> FailureMode:
+        catalog, has_voter = self._catalog, not set(hosts).isdisjoint(self._voters)
+        away_s = catalog.loop_s + catalog.tolerated_s() + 3 if has_voter else catalog.failover_s
+        duties = [(hosts[0], LOSS_SURVIVED), (hosts[0], REJOINS)]
+        if len(hosts) > 1:
+            duties = [(WHOLE_CLUSTER, survives_loss_of(len(hosts)))]
+        # Without a node, a cluster may lack the standby for a switchover.
+        switches_over = has_voter and self._common.move != "loss" and set(hosts).isdisjoint(self._nodes)
+        names_node = not set(hosts).isdisjoint(self._ring)
+        title = f"{joined(hosts)} {'lose power together' if len(hosts) > 1 else 'loses power'}"
+        return self._step(
+            f"without-{'-'.join(hosts)}",
+            f"{title}, and the primary is switched over meanwhile" if switches_over else title,
+            replace(
+                self._common,
+                kind="loss",
+                switches_over=switches_over,
+                primary=self._first if names_node else "",
+            ),
+            step("host_power_off", ",".join(hosts), away_s),
+            away_s + BRIEF_S,
+            duties,
+        )
+
+    def _double_losses(self) -> Iterator[FailureMode]:
+        """Yield the losses of two members together, so that each member of a large quorum is in one."""
+        pairs: list[Sequence[str]] = []
+        if self._ring and len(self._voters) >= _SURVIVES_TWO:
+            voters = sorted(self._voters, key=lambda host: host not in self._nodes)
+            half = len(voters) // 2
+            for place in range(len(voters) - half):
+                # Of three or four nodes, only one may be lost.
+                pair = voters[place], voters[-1 - min(place, half - 1)]
+                if len(self._nodes) >= _SURVIVES_TWO or not set(pair) <= set(self._nodes):
+                    pairs.append(pair)
+        if len(self._nodes) >= _SURVIVES_TWO and len(self._ring) > 2:
+            keeps_quorum = self._first not in self._voters or len(self._voters) >= _SURVIVES_TWO
+            partners = [node for node in self._ring[1:] if keeps_quorum or node not in self._voters]
+            pairs += [(self._first, partner) for partner in partners[:1]]
+        for pair in dict.fromkeys(pairs):
+            yield replace(self._loss(pair), needs_failover=self._first in pair)
+
+    def _step(
+        self,
+        name: str,
+        title: str,
+        tour: TourStep,
+        fault: Step,
+        length_s: float,
+        duties: Iterable[tuple[str, str]],
+    ) -> FailureMode:
+        catalog, name = self._catalog, f"{TOUR}-{name}"
+        if tour.primary not in ("", self._first):
+            length_s += BRIEF_S + (catalog.failover_s if tour.move == "loss" else tour.settle_s)
+        failure = catalog.failure(name, title, [fault], START_S + length_s, {})
+        planned = tuple(HostDuty(host, duty, step=name) for host, duty in dict.fromkeys(duties))
+        return replace(failure, drill=replace(failure.drill, tour=tour), duties=planned)

@@ -1,0 +1,43 @@
+"""The finding of a step of the tour, and the pauses that the step caused itself."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import asdict
+from typing import Final, cast
+
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.history.coverage import DUTIES, PAUSED_NS, HostDuty, combined
+from outlast._internal.results.history.history import History
+
+_TICK_NS: Final = NS_PER_S // 10
+
+
+def duties_finding(seen: Sequence[HostDuty], obstacle: str) -> Finding:
+    """Return a finding with one piece of evidence for each duty, the failed ones first.
+
+    Args:
+        obstacle: Why the step ended early, or "".
+    """
+    duties = sorted(combined(seen), key=lambda duty: duty.state != "failed")
+    evidence = tuple(Evidence(duty.reason, (), asdict(duty)) for duty in duties)
+    if failed := [duty.reason for duty in duties if duty.state == "failed"]:
+        return Finding(DUTIES, Verdict.FAIL, "; ".join(failed), evidence=evidence)
+    if obstacle:
+        return Finding(DUTIES, Verdict.UNKNOWN, f"the step ended early: {obstacle}", evidence=evidence)
+    proved = sum(duty.state == "proved" for duty in duties)
+    return Finding(DUTIES, Verdict.PASS, f"duties proved: {proved}", evidence=evidence)
+
+
+def paused_moments(history: History) -> list[int]:
+    """Return moments throughout each period in which the tour kept the clients from writing.
+
+    Each ends a gap as a commit would, so that only the time before and after such a period is downtime.
+    """
+    moments: list[int] = []
+    for fault in history.faults:
+        if pause := fault.details.get(PAUSED_NS):
+            from_ns, until_ns = cast("list[int]", pause)
+            moments += [*range(from_ns, until_ns, _TICK_NS), until_ns]
+    return moments
