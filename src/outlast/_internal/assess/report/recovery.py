@@ -41,7 +41,7 @@ class RecoveryRow:
 
 
 def recovery_rows(assessment: Assessment, *, windows: bool = True) -> list[RecoveryRow]:
-    """Return a row for each tested failure, in order. Extra drills that were proposed by simulation get no row.
+    """Return a row for each tested failure, the failed ones first. The simulation's extra drills get no row.
 
     Args:
         windows: Whether to show the time span of the lost writes next to their count.
@@ -69,7 +69,7 @@ def recovery_rows(assessment: Assessment, *, windows: bool = True) -> list[Recov
                 failed=not failure.accepted and (missed or any(map(fails, own.values()))),
             )
         )
-    return rows
+    return sorted(rows, key=lambda row: not row.failed)
 
 
 def footnotes(assessment: Assessment) -> dict[str, str]:

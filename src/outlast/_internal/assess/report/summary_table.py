@@ -45,7 +45,7 @@ def add_summary_table(out: Lines, assessment: Assessment, rows_max: int) -> None
     passed = [row for row in rows if _is_unremarkable(row) and row.failure.name not in worse]
     if (len(passed) <= _PASSED_ROWS_MAX or assessment.program) and len(rows) <= rows_max:
         passed = []
-    notable = sorted((row for row in rows if row not in passed), key=lambda row: not row.failed)
+    notable = [row for row in rows if row not in passed]
     new = [failure for failure in only_with_fix(assessment) if failure.fails_with or not rows]
     singles = [_row(row, assessment) for row in notable]
     singles += [_row_with_fix_only(failure, assessment) for failure in new]
