@@ -32,6 +32,7 @@ BENCHES: Final = (
     "commands",
     "dask-workers",
     "destroy",
+    "detection",
     "drill",
     "failover",
     "faults",
@@ -59,18 +60,35 @@ BENCHES: Final = (
 
 @click.command()
 @click.argument("name", type=click.Choice(BENCHES), metavar="NAME")
+@click.option(
+    "--corpus",
+    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    help="For detection: use this directory's clusters and cases.",
+)
+@click.option(
+    "--case",
+    "patterns",
+    multiple=True,
+    metavar="ID",
+    help="For detection: run only this case, or those that match a pattern. Can be repeated.",
+)
+@click.option("--harm", is_flag=True, help="For detection: run each mistake's drill instead of assessing it.")
+@click.option("--resume", is_flag=True, help="For detection: reuse the results of the same code and cases.")
 @runtime_option
 @json_option
-def bench(name: str, runtime: str | None, as_json: bool) -> None:
+def bench(name: str, runtime: str | None, as_json: bool, **options: object) -> None:
     """Benchmark Outlast, and compare it with a similar tool if one exists.
 
-    NAME: application, assess, assess-program, bringup, campaign, check, commands, dask-workers, destroy, drill,
-    failover, faults, healthcare, idle, kubernetes, linearizable, list-append, load, monitoring, outage, pgaf, raftlog,
-    raftlog-kafka, raftlog-shards, recorder, report, review, search, simulation, soak or tls.
+    NAME: application, assess, assess-program, bringup, campaign, check, commands, dask-workers, destroy, detection,
+    drill, failover, faults, healthcare, idle, kubernetes, linearizable, list-append, load, monitoring, outage, pgaf,
+    raftlog, raftlog-kafka, raftlog-shards, recorder, report, review, search, simulation, soak or tls.
     """
+    is_detection = name == "detection"
+    if any(options.values()) and not is_detection:
+        raise click.UsageError("--corpus, --case, --harm and --resume apply only to bench detection")
     with Reporter(f"bench {name}", quiet=as_json) as progress:
         progress("measuring")
-        cases = _cases(name, runtime or NETNS)
+        cases = _cases(name, runtime or NETNS, {**options, "progress": progress} if is_detection else {})
     if as_json:
         print_json({"bench": name, "cases": [_document(case) for case in cases]})
         return
@@ -82,7 +100,7 @@ def bench(name: str, runtime: str | None, as_json: bool) -> None:
     OUT.print(shown)
 
 
-def _cases(name: str, runtime: str) -> list[Case]:
+def _cases(name: str, runtime: str, options: dict[str, object]) -> list[Case]:
     """Run the checkout's ``benchmarks/<name>.py``, or ``<name>_<runtime>.py`` for a runtime other than namespaces.
 
     Raises:
@@ -103,7 +121,7 @@ def _cases(name: str, runtime: str) -> list[Case]:
         )
     sys.path.insert(0, str(CHECKOUT))
     try:
-        cases: list[Case] = importlib.import_module(f"benchmarks.{module}").cases()
+        cases: list[Case] = importlib.import_module(f"benchmarks.{module}").cases(**options)
     except ModuleNotFoundError as error:  # another tool's client, or an optional dependency
         raise UnavailableError(
             f"benchmark {name} requires a package that is not installed: {error.name}",

@@ -1,0 +1,135 @@
+"""The runs of ``bench detection``. An assessment here knows only the files, and nothing of their mistake."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import subprocess
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Final
+
+from benchmarks.assess import OWN_PROGRAM
+from benchmarks.detection_cases import CorpusObjectives
+from outlast._internal.assess.plan import RunnablePlan
+from outlast._internal.assess.planning.arguments import AssessArguments
+from outlast._internal.assess.planning.listener import AssessmentListener
+from outlast._internal.assess.planning.planner import Planner
+from outlast._internal.assess.report.duties import duty_names, is_failing
+from outlast._internal.assess.runner import PlanRunner
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.lab.interfaces.assessment import FailureMode
+from outlast._internal.results.history.assessment import Assessment
+from outlast._internal.results.history.coverage import TOUR
+from outlast._internal.results.history.review import FileReviews
+
+SEED: Final = 1
+DRILL_TIMEOUT_S: Final = 1800
+
+
+@dataclass(slots=True)
+class DetectionRun:
+    """What an assessment or a drill has shown.
+
+    Attributes:
+        verdict: The verdict of the labs alone.
+        reason: Why the labs neither passed nor failed.
+        findings: The failures and duties that failed, each with the hosts that it names.
+        errors: The rules of the review's errors, each with the hosts that it names.
+        stores: The directories of the reports.
+    """
+
+    verdict: str = "pass"
+    reason: str = ""
+    findings: dict[str, list[str]] = field(default_factory=dict)
+    errors: dict[str, list[str]] = field(default_factory=dict)
+    stores: list[str] = field(default_factory=list)
+    took_s: float = 0.0
+
+
+class FirstFindingSearch(AssessmentListener):
+    """Assesses a directory of hosts until a lab fails."""
+
+    def __init__(self, files: Path, objectives: CorpusObjectives, progress: Callable[[str], None]) -> None:
+        self._files, self._progress = files, progress
+        self._hosts = {path.name for path in files.iterdir() if path.is_dir()}
+        self._arguments = AssessArguments(
+            sources=(str(files),), seed=SEED, rto=objectives.rto_s, accept=objectives.accept, no_simulate=True
+        )
+        self._result = DetectionRun()
+        self._running: asyncio.Task[Assessment] | None = None
+
+    async def run(self, *, in_stages: bool) -> DetectionRun:
+        """Assess. With ``in_stages``, the failures that test each host end before any other starts."""
+        try:
+            if in_stages:
+                await self._run_stages()
+            else:
+                await self._assess(only=())
+        except (ConfigError, UnavailableError) as error:
+            self._result.verdict, self._result.reason = "refused", error.message
+        return self._result
+
+    def show_review(self, review: FileReviews | None) -> None:
+        for item in review.items if review else ():
+            if item.severity == "error":
+                named = {*self._result.errors.get(item.rule, ()), *item.hosts, self._host_of(item.file)}
+                self._result.errors[item.rule] = sorted(named & self._hosts)
+
+    def show_verdict(self, assessment: Assessment) -> None:
+        if self._running and assessment.verdict == "fail":
+            self._running.cancel()
+
+    def _host_of(self, file: str) -> str:
+        return file.removeprefix(f"{self._files}/").partition("/")[0]
+
+    async def _run_stages(self) -> None:
+        async with Planner(replace(self._arguments, dry_run=True), self).planned() as plan:
+            failures = [experiment.failure for experiment in plan.experiments]
+        first = tuple(failure.drill.name for failure in failures if _tests_hosts(failure))
+        rest = tuple(failure.drill.name for failure in failures if not _tests_hosts(failure))
+        for names in (first, rest):
+            if names and self._result.verdict != "fail":
+                await self._assess(only=names)
+
+    async def _assess(self, only: tuple[str, ...]) -> None:
+        async with Planner(replace(self._arguments, only=only), self).planned() as plan:
+            plan.place.tries_fixes = plan.place.explores = False
+            # Without the review's errors, only a lab can fail the assessment.
+            remarks = tuple(item for item in plan.review if item.severity != "error")
+            runner = PlanRunner(replace(plan, review=remarks), self._progress)
+            self._running = asyncio.create_task(runner.run())
+            assessment = await self._running
+        if (task := asyncio.current_task()) and task.cancelling():
+            raise asyncio.CancelledError  # after Ctrl-C, the runner returns a partial result
+        self._record(assessment, plan)
+
+    def _record(self, assessment: Assessment, plan: RunnablePlan) -> None:
+        result, verdict = self._result, assessment.selected_verdict or assessment.verdict
+        result.stores.append(assessment.store)
+        if verdict != "pass":
+            result.verdict = verdict
+            result.reason = "" if verdict == "fail" else "; ".join(assessment.reasons)
+        targets = {experiment.drill.name: experiment.failure.host for experiment in plan.experiments}
+        for failure in assessment.tested:
+            for kind in failure.fails_with:
+                result.findings[f"{kind} in {failure.name}"] = sorted({targets[failure.name]} & self._hosts)
+        for cell in filter(is_failing, assessment.coverage):
+            result.findings[duty_names([cell])] = sorted({cell.host, *cell.label.split()} & self._hosts)
+
+
+def _tests_hosts(failure: FailureMode) -> bool:
+    return failure.drill.name.startswith(f"{TOUR}-") or bool(failure.host)
+
+
+def run_harm_drill(drill: Path, files: Path) -> DetectionRun:
+    command = [*OWN_PROGRAM, "-q", "drill", str(drill), "--system", str(files), f"--seed={SEED}", "--json"]
+    try:
+        ended = subprocess.run(command, stdout=subprocess.PIPE, check=False, timeout=DRILL_TIMEOUT_S)
+        report = json.loads(ended.stdout)
+    except (subprocess.TimeoutExpired, json.JSONDecodeError):
+        return DetectionRun("unknown", "the drill did not end with a report")
+    if "error" in report:
+        return DetectionRun("refused", report["error"]["message"])
+    return DetectionRun(report["verdict"], stores=[report["store"]])
