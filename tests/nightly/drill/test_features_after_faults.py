@@ -116,10 +116,13 @@ def test_an_archiver_that_fails_only_on_the_first_primary_is_not_blamed_on_the_l
 
 @pytest.mark.slow
 @needs("ip", "haproxy")
-@pytest.mark.parametrize(("nodes", "verdict"), [("12", "pass"), ("123", "fail")])
-def test_a_read_port_must_serve_without_a_standby_if_another_remains(tmp_path, nodes, verdict):
+@pytest.mark.parametrize(
+    ("nodes", "path", "verdict"),
+    [("12", "read-only", "pass"), ("12", "replica", "fail"), ("123", "replica", "fail")],
+)
+def test_a_read_port_must_survive_the_loss_of_a_standby(tmp_path, nodes, path, verdict):
     files = {f"db{number}.yml": PATRONI.replace("@", number) for number in nodes}
-    files["haproxy.cfg"] = HAPROXY + "  server db1 192.0.2.11:5432 check port 8008\n"
+    files["haproxy.cfg"] = HAPROXY.replace("replica", path) + "  server db1 192.0.2.11:5432 check port 8008\n"
     lost = [{"at": 1, "fault": "host_power_off", "on": "db2", "heal": 5}]
     document = SWITCHOVER | {"timeline": lost, "unaided": True, "duration": 10}
     check = still_works(drill(tmp_path, document, "--system", write(tmp_path / "files", files)))

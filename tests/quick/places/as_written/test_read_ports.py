@@ -2,15 +2,16 @@
 
 import shutil
 from types import SimpleNamespace
-from unittest.mock import AsyncMock
 
 import pytest
 from checkout import CHECKOUT
 
 from outlast._internal.drill.faults.losses import takes_only_its_targets
-from outlast._internal.places.as_written.production.entry import read_ports_of
+from outlast._internal.lab.interfaces.features import ClientEntry
+from outlast._internal.places.as_written.production.client_ports import read_ports_of
 from outlast._internal.places.as_written.reading.reader import read_stack
-from outlast._internal.postgres.features.read_ports import ReadPort, state_of
+from outlast._internal.postgres.features.entries import entry_state
+from outlast._internal.results.history.features import FeatureKind
 
 EXAMPLE = CHECKOUT / "examples/patroni-keepalived"
 SERVERS = [f"    server db{number} 192.0.2.1{number}:6432 check port 8008\n" for number in "123"]
@@ -25,7 +26,8 @@ def members(*names):
     [
         ({"db1"}, 1, True),
         ({"lb2", "etcd1"}, 2, True),
-        ({"db1"}, 2, False),
+        ({"db1"}, 2, True),
+        ({"db1", "db2"}, 0, True),
         ({"db1", "db2"}, 1, False),
         ({"lb1"}, 1, False),
         ({"etcd1", "etcd2"}, 1, False),
@@ -33,7 +35,10 @@ def members(*names):
 )
 def test_a_port_needs_its_proxy_its_standbys_and_a_quorum(affected, standbys_min, is_demanded):
     spec = SimpleNamespace(nodes=members("db1", "db2", "db3"), dcs=members("etcd1", "etcd2", "etcd3"))
-    assert ReadPort(None, ["lb1"], standbys_min).can_serve_without(affected, spec) is is_demanded
+    assert (
+        ClientEntry(FeatureKind.READ_PORT, None, ["lb1"], standbys_min).can_serve_without(affected, spec)
+        is is_demanded
+    )
 
 
 @pytest.mark.parametrize(
@@ -41,8 +46,8 @@ def test_a_port_needs_its_proxy_its_standbys_and_a_quorum(affected, standbys_min
     [
         ("*", "replica", 3, {"hosts": [], "standbys_min": 1, "drops_primary_s": 6}),
         ("*", "read-only", 3, {"hosts": [], "standbys_min": 1, "drops_primary_s": 0}),
-        ("*", "async", 3, {"hosts": [], "standbys_min": 2, "drops_primary_s": 6}),
-        ("*", "replica", 1, {"hosts": [], "standbys_min": 2, "drops_primary_s": 6}),
+        ("*", "async", 3, {"hosts": ["db1", "db2", "db3"], "standbys_min": 1, "drops_primary_s": 6}),
+        ("*", "replica", 1, {"hosts": ["db1", "db2", "db3"], "standbys_min": 1, "drops_primary_s": 6}),
         ("192.0.2.11", "replica", 3, {"hosts": ["db1"], "standbys_min": 1, "drops_primary_s": 6}),
     ],
 )
@@ -72,7 +77,6 @@ def test_only_a_plain_loss_leaves_the_other_members_able_to_serve(fault, params,
     ("error", "advice"),
     [("Connection refused", "binds the port"), ("server closed the connection", "List every node")],
 )
-async def test_the_advice_for_a_port_follows_from_its_error(error, advice):
-    primary = SimpleNamespace(standby_count=AsyncMock(return_value=2), members=())
-    state = await state_of("the read port", ReadPort(AsyncMock(return_value=error), []), primary)
+def test_the_advice_for_a_port_follows_from_its_error(error, advice):
+    state = entry_state(FeatureKind.READ_PORT, "the read port", error)
     assert advice in state.advice

@@ -58,7 +58,8 @@ def test_a_load_that_overload_kept_from_being_sent_is_invalid(shares):
 
 
 @pytest.mark.parametrize(
-    ("ending", "verdict"), [("", "pass"), (Ending.HUNG, "fail"), (Ending.LEAKED, "invalid")]
+    ("ending", "verdict"),
+    [("", "pass"), (Ending.HUNG, "fail"), (Ending.FAILED, "fail"), (Ending.LEAKED, "invalid")],
 )
 def test_a_fault_must_end_as_planned(ending, verdict):
     history = Story([], faults=[replace(HEALED, ending=ending)]).history()

@@ -10,6 +10,7 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from outlast._internal.base.clock import now_ns, seconds_between
@@ -17,12 +18,14 @@ from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.faults.losses import takes_only_its_targets
 from outlast._internal.drill.faults.registry import FAULTS
+from outlast._internal.drill.run.feature_duties import FeatureDuties
 from outlast._internal.drill.run.overload_monitor import OverloadMonitor
 from outlast._internal.lab.interfaces.base import Cluster, HasPrimary
 from outlast._internal.lab.interfaces.features import ShowsFeatures
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.lab.routes.registry import outage_model
 from outlast._internal.results.checkers.overload import outage_grace_s
+from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.features import FeatureRecord, FeatureState
 from outlast._internal.results.history.history import FaultRecord
 
@@ -56,6 +59,7 @@ class FeatureWatch:
         self._visited: set[str | None] = set()
         self._lapses: dict[str, FeatureState] = {}
         self._trouble = ""
+        self._duties: FeatureDuties | None = None
 
     async def observe_before(self, cluster: Cluster) -> None:
         """Record which features, such as WAL archiving, work before any fault is injected."""
@@ -73,6 +77,36 @@ class FeatureWatch:
         with contextlib.suppress(ClusterError):  # on a timeout, `_before.trouble` holds the reason
             await wait_for(unobserved, FIRST_PROBE_TIMEOUT_S, "the cluster to show its features")
 
+    @contextlib.asynccontextmanager
+    async def touring(self, cluster: Cluster) -> AsyncIterator[None]:
+        """Watch every port, database and login for ``duties``. Enter this before the first fault."""
+        if not isinstance(cluster, ShowsFeatures):
+            yield
+            return
+        self._duties = FeatureDuties(cluster, self._before.before if self._before else ())
+        async with self._duties.watching():
+            yield
+
+    async def duties(
+        self, cluster: Cluster, faults: Sequence[FaultRecord], since_ns: int, limit_s: float
+    ) -> list[HostDuty]:
+        """After a step of the tour, wait for the features that should work, and return a duty for each.
+
+        Call this within ``touring``, once writes have resumed. A feature is left out if the active faults excuse it,
+        or if it has already failed. If no fault is active, this also waits for the standbys' copies of the slots.
+
+        Args:
+            since_ns: When the step began.
+            limit_s: How long after that a port, a database or a login must work again.
+        """
+        if self._duties is None or not isinstance(cluster, ShowsFeatures):
+            return []
+        duties = await self._duties.after_step(
+            faults, since_ns, limit_s, partial(self._attempts, faults=faults)
+        )
+        self._lapses |= self._duties.failed
+        return duties
+
     async def observe_during(
         self, cluster: Cluster, fault: FaultRecord, faults: Sequence[FaultRecord]
     ) -> None:
@@ -85,7 +119,7 @@ class FeatureWatch:
             return
         wanted = [state for state in self._working() if state.name not in self._lapses]
         broken: list[FeatureState] = []
-        async for _since_ns in self._attempts(cluster, cluster.features_wait_s, faults):
+        async for _since_ns in self._attempts(self._wait_s(cluster, cluster.features_wait_s), faults):
             # Include the targets of earlier faults, which may not have recovered yet.
             affected = {name for other in faults for name in other.targets}
             try:
@@ -121,7 +155,9 @@ class FeatureWatch:
         Returns:
             The run's ``FeatureRecord``, or None if no probe of the features was attempted before the workload.
         """
-        record = await self._restored(cluster, self._working(), faults)
+        failed = self._duties.failed if self._duties else {}
+        wanted = [state for state in self._working() if state.name not in failed]
+        record = await self._restored(cluster, wanted, faults)
         if record is None:
             return None
         return replace(record, lapses=tuple(self._lapses.values()), trouble=record.trouble or self._trouble)
@@ -147,7 +183,7 @@ class FeatureWatch:
         await self._compare_with_first_primary(cluster, record.before)
         if not wanted:
             return record
-        async for since_ns in self._attempts(cluster, cluster.features_wait_s, faults):
+        async for since_ns in self._attempts(self._wait_s(cluster, cluster.features_wait_s), faults):
             try:
                 states = await cluster.recheck_features(wanted, since_ns)
             except ClusterError as error:
@@ -166,7 +202,8 @@ class FeatureWatch:
         """Record a lapse for each feature that was broken on the first primary but works on the current one.
 
         A lapse is a temporary failure. The feature works in this lab now, so a limitation of the lab cannot explain
-        the earlier failure. Nothing is recorded if the primary has not changed.
+        the earlier failure. A feature that the user's files require has a lapse even if it is still broken. Nothing
+        is recorded if the primary has not changed.
         """
         for first in before:
             if first.level or not first.node or first.name in self._lapses:
@@ -175,18 +212,23 @@ class FeatureWatch:
             with contextlib.suppress(ClusterError):
                 if isinstance(cluster, HasPrimary) and await cluster.primary() == first.node:
                     continue
-                if any(state.name == first.name and state.level for state in await cluster.feature_states()):
+                if first.is_required:
+                    (state,) = await cluster.recheck_features([first], now_ns())
+                    if state.level:
+                        self._note_lapses([first], f"while {first.node} was the primary")
+                    else:
+                        self._note_lapses([state], f"under {first.node}, nor under the next primary")
+                elif any(
+                    state.name == first.name and state.level for state in await cluster.feature_states()
+                ):
                     self._note_lapses([first], f"while {first.node} was the primary")
 
-    async def _attempts(
-        self, cluster: Cluster, wait_s_min: float, faults: Sequence[FaultRecord]
-    ) -> AsyncIterator[int]:
-        """Yield once for each probe attempt, with growing pauses, for as long as a failover may take.
+    def _wait_s(self, cluster: Cluster, wait_s_min: float) -> float:
+        """Return how long a failover may take, but at least ``wait_s_min``."""
+        return max(wait_s_min, outage_model(cluster, self._route).outage_s)
 
-        Every attempt yields the same value: the time of the first attempt. The wait lasts at least
-        ``wait_s_min``.
-        """
-        wait_s = max(wait_s_min, outage_model(cluster, self._route).outage_s)
+    async def _attempts(self, wait_s: float, faults: Sequence[FaultRecord]) -> AsyncIterator[int]:
+        """Yield the time of the first attempt once for each attempt, with growing pauses, for ``wait_s``."""
         since_ns = now_ns()
         yield since_ns
         while not self._has_waited(since_ns, wait_s, faults):

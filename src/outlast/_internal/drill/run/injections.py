@@ -311,8 +311,18 @@ class Injections:
             changes = {"effective": None, "evidence": f"NOT HEALED: {error.message}"}
         if opened is None:
             self.records.append(replace(planned, **changes))
+        elif isinstance(error, StalledError) and self._is_undisturbed_command(opened):
+            changes |= {"effective": True, "evidence": "the command ran, and failed"}
+            self._update(
+                opened, **changes, ending=Ending.FAILED, ending_evidence=" ".join(error.message.split())
+            )
         elif not (isinstance(error, StalledError) and self._record_hang(opened, error.message)):
             self._update(opened, **changes)
+
+    def _is_undisturbed_command(self, opened: OpenInjection) -> bool:
+        """Return whether an injection runs the user's command, and no other step has hit its hosts meanwhile."""
+        record = self.record(opened)
+        return record.fault == "command" and not interruption(record, record.targets, self.records)
 
     def _keep_unhealed(self, opened: OpenInjection | None) -> None:
         """Remember an interrupted injection that could not be rolled back, so that its healing is retried later."""

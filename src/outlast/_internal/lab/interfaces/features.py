@@ -2,10 +2,53 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Protocol, runtime_checkable
 
-from outlast._internal.results.history.features import FeatureState
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.results.history.features import FeatureKind, FeatureState
+
+EntryProbe = Callable[[], Awaitable[FeatureState]]
+
+
+async def _no_host() -> str:
+    return ""
+
+
+@dataclass(frozen=True, slots=True)
+class ClientEntry:
+    """A port, a database or a login through which clients reach the cluster.
+
+    Attributes:
+        probe: Queries through the entry. At a port, it opens as many connections as there are nodes, so that
+            round-robin balancing reaches every node. Raises ClusterError if it cannot run.
+        hosts: The hosts that the entry depends on by design. It is allowed to fail if one of them is down.
+        standbys_min: How many standbys must be up to be sure that at least one of them serves the entry.
+        sample: A cheaper probe that measures the downtime, or None if repeated logins would disturb the cluster.
+        culprit: Returns the host to blame if the entry does not work now, or "".
+        route: A key that is equal for the entries that connect in the same way. They share their samples.
+    """
+
+    kind: FeatureKind
+    probe: EntryProbe
+    hosts: Collection[str]
+    standbys_min: int = 1
+    sample: EntryProbe | None = None
+    culprit: Callable[[], Awaitable[str]] = _no_host
+    route: str = ""
+
+    def can_serve_without(self, affected: Collection[str], spec: ClusterSpec) -> bool:
+        """Return whether the entry should still work while the ``affected`` members are down.
+
+        It must survive the loss of one node even if no standby remains, because reads can fall back to the primary.
+        The DCS must keep its quorum, because a proxy's health checks may depend on it.
+        """
+        nodes = sum(node.name not in affected for node in spec.nodes)
+        has_servers = nodes > self.standbys_min or nodes >= max(1, len(spec.nodes) - 1)
+        voters = sum(member.name not in affected for member in spec.dcs)
+        has_quorum = not spec.dcs or 2 * voters > len(spec.dcs)
+        return has_quorum and has_servers and set(self.hosts).isdisjoint(affected)
 
 
 @runtime_checkable
@@ -14,6 +57,18 @@ class ShowsFeatures(Protocol):
 
     features_wait_s: float
     """The minimum timeout, in seconds, for the features to work again after every node has rejoined."""
+
+    def client_entries(self) -> Mapping[str, ClientEntry]:
+        """Return the ports, databases and logins, by name. ``feature_states`` covers only the read ports."""
+        ...
+
+    async def first_entry_states(self, names: Collection[str]) -> Sequence[FeatureState]:
+        """Return the states of these entries, after giving a new lab's proxies time to start. Raises ClusterError."""
+        ...
+
+    async def managed_slots(self) -> Collection[str]:
+        """Return the logical slots that the manager maintains, after giving it time to copy them to the standbys."""
+        ...
 
     async def feature_states(self) -> Sequence[FeatureState]:
         """Return the state of each feature that is configured. Raises ClusterError."""

@@ -27,6 +27,7 @@ from outlast._internal.lab.interfaces.simulation import Simulator
 from outlast._internal.lab.interfaces.tuning import Knob
 from outlast._internal.lab.interfaces.weaknesses import Weakness
 from outlast._internal.results.history.assessment import UntestedItem
+from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.review import ReviewItem
 
 ClusterT = TypeVar("ClusterT", bound=Cluster)
@@ -218,6 +219,10 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     def untested_failures(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
         """Return the failures that a user would expect to be tested but that ``failures`` omits, with reasons."""
         return ()
+
+    def feature_duties(self, spec: ClusterSpec) -> list[HostDuty]:
+        """Return an untested duty for each port, database, login, slot and archive that is known without a lab."""
+        return []
 
     def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
         """Return the setting changes that may fix a problem that an assessment found, smallest change first."""

@@ -42,12 +42,13 @@ from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.lab.interfaces.sealed_hosts import ENTRY_PORT
 from outlast._internal.lab.interfaces.system import System, publish
 from outlast._internal.places.as_written.guest.seal import SYSTEM_CALLS
-from outlast._internal.places.as_written.production import entry
 from outlast._internal.places.as_written.production.auth_query import (
     files_lacking_workload,
     login_differences,
 )
+from outlast._internal.places.as_written.production.client_logins import ClientLogins
 from outlast._internal.places.as_written.production.layout import layout_of
+from outlast._internal.places.as_written.production.named_features import NamedFeatures
 from outlast._internal.places.as_written.production.observed import with_watchdog_warning
 from outlast._internal.places.as_written.reading.effective import (
     effective_spec,
@@ -83,6 +84,7 @@ from outlast._internal.places.as_written.software.patroni_changes import is_usab
 from outlast._internal.places.as_written.software.postgres_features import provide_features, require_features
 from outlast._internal.places.as_written.software.upgrade import patroni_upgrade
 from outlast._internal.places.as_written.startup.installation import Installation
+from outlast._internal.places.as_written.startup.named_objects import add_named_objects
 from outlast._internal.places.as_written.startup.obstacles import (
     require_backends,
     require_client_rule,
@@ -102,6 +104,7 @@ from outlast._internal.postgres.own_data.check import check_data
 from outlast._internal.postgres.own_data.load import load_data
 from outlast._internal.postgres.own_data.section import EXTENSIONS
 from outlast._internal.results.history.assessment import FindingKind, UntestedItem
+from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.review import REVIEW_KEY, ReviewItem
 
 _UNANNOUNCED = "virtual-ip-not-announced"
@@ -236,7 +239,7 @@ class AsWrittenSystem(System[StackCluster]):
         if "postgres" not in spec.bin and not self.needs_own_build(spec):
             await provide_features(stack, self.postgres(spec), progress)
         spec = LabPrograms(spec, stack_of(spec), self.postgres(spec)).prepared()
-        added = login_differences(spec, stack)
+        added = [*login_differences(spec, stack), *NamedFeatures.of(spec, stack).differences(stack.origin)]
         spec = replace(spec, differences=tuple(dict.fromkeys((*spec.differences, *added))))
         if (stated := version_of(stack)) in (None, spec.version):
             return spec
@@ -274,6 +277,9 @@ class AsWrittenSystem(System[StackCluster]):
         """Return what an assessment leaves out."""
         catalog = StackFailures(spec)
         return (*RepeatedFailures(catalog, list(catalog.failures())).untested, *catalog.untested())
+
+    def feature_duties(self, spec: ClusterSpec) -> list[HostDuty]:
+        return NamedFeatures.of(spec, stack_of(spec)).duties()
 
     def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
         """Return the remedies to try for a symptom.
@@ -402,7 +408,9 @@ class AsWrittenSystem(System[StackCluster]):
         chosen = LabPrograms(spec, stack, postgres)
         chosen.fit()
         fill_passwords(stack)
-        passfile = _supply_passwords(lab, spec, stack).passfile
+        named = NamedFeatures.of(spec, stack)
+        named.save(lab.folder)
+        passfile = _supply_passwords(lab, spec, stack, named.roles).passfile
         await hosts.make_hosts(lab, stack, chosen.by_host())
         await lab.hosts[CLIENT_HOST].put(credentials.PASSFILE, passfile.read_bytes())
         for host in stack.hosts:  # copy the configuration files, to be stored with the run
@@ -419,6 +427,7 @@ class AsWrittenSystem(System[StackCluster]):
 
     async def load_user_data(self, cluster: StackCluster, progress: Progress) -> None:
         await load_data(cluster, progress)
+        await add_named_objects(cluster)
 
 
 def _ignore(_step: str) -> None:
@@ -462,24 +471,26 @@ def _entry_refusal(text: str, names: Mapping[str, str]) -> str | None:
     return f"stack.entry must not set {stated[0]}; choose the role with --set user=NAME" if stated else None
 
 
-def _supply_passwords(lab: Lab, spec: ClusterSpec, stack: Stack) -> credentials.Credentials:
+def _supply_passwords(
+    lab: Lab, spec: ClusterSpec, stack: Stack, roles: Sequence[str]
+) -> credentials.Credentials:
     """Create the lab's credentials from the passwords in the user's files.
 
-    If the workload's role has no password, generate one. Also add that role to the poolers' password files where
-    needed.
+    If the workload's role or one of `roles` has no password, generate one. Also add the workload's role to the
+    poolers' password files where needed.
     """
     if (lab.folder / credentials.FILE).exists():
         raise UnavailableError(
             "passwords cannot be chosen, because your files run as written", hint="omit --env-file"
         )
-    listed = entry.pooler_passwords(stack)
+    listed = ClientLogins(spec, stack).passwords
     known = {name: password for name, password in (*listed.items(), *logins(stack).values()) if password}
     is_repmgrs = any(node.login["user"] == spec.user for node in Deployment.of(stack).repmgr_nodes)
     # A new password for the clients would lock repmgr out.
     if is_repmgrs and (password := password_of(stack, spec.user)) != RANDOM_PASSWORD:
         known[spec.user] = password
     credentials.choose(lab.folder, known)
-    made = credentials.generate(lab.folder, (*known, spec.user))
+    made = credentials.generate(lab.folder, (*known, *roles, spec.user))
     for pooler, path in list(files_lacking_workload(spec, stack)):
         form = '"{}" "{}"' if pooler.program == "pgbouncer" else "{}:TEXT{}"
         others = [

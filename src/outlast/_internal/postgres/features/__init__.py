@@ -1,4 +1,4 @@
 """The ``still_works`` check's tests of the features that a failover can break.
 
-They cover synchronous replication, WAL archiving, logical replication slots and the proxy ports for reads.
+They cover synchronous replication, WAL archiving, replication slots, and the clients' ports, databases and logins.
 """

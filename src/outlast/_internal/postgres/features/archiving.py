@@ -72,10 +72,10 @@ class _Archiver(NamedTuple):
         return self.archived_ago_s <= seconds_between(since_ns, now_ns())
 
 
-async def before_faults(primary: PrimarySession) -> FeatureState | None:
-    """Return the state of archiving, or None if it is off or there is no evidence of whether it works."""
+async def before_faults(primary: PrimarySession, *, is_expected: bool = False) -> FeatureState | None:
+    """Return the state of archiving, or None if it is off and not expected, or nothing shows whether it works."""
     if await primary.rows(_MODE) == [("off",)]:
-        return None
+        return _state(primary, f"archive_mode is off on {primary.name}") if is_expected else None
     if trouble := await _command_trouble(primary):
         return _state(primary, trouble)
     since_ns, first = now_ns(), await _archiver(primary)

@@ -5,6 +5,7 @@ This implements the ``ShowsFeatures`` protocol.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from dataclasses import replace
@@ -15,11 +16,12 @@ import psycopg
 from outlast._internal.base.errors import ClusterError, HostError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.interfaces.base import Cluster, HasPrimary
-from outlast._internal.postgres.features import archiving, read_ports, replication
+from outlast._internal.lab.interfaces.features import ClientEntry
+from outlast._internal.postgres.features import archiving, entries, replication
 from outlast._internal.postgres.features.primary import TIMEOUT_S, PrimarySession
 from outlast._internal.postgres.servers.probed import ProbedServers
 from outlast._internal.postgres.servers.remote_probe import one_line
-from outlast._internal.results.history.features import FeatureKind, FeatureState
+from outlast._internal.results.history.features import SLOT_KINDS, FeatureKind, FeatureState
 
 
 class FeaturedServers(ProbedServers):
@@ -33,24 +35,39 @@ class FeaturedServers(ProbedServers):
     failback_s = 0.0
     """How many seconds the user's proxy or virtual IP may take to move clients to a host that has just started."""
 
-    def _read_ports(self) -> Mapping[str, read_ports.ReadPort]:
-        """Return each proxy's port for reads, by name."""
+    def client_entries(self) -> Mapping[str, ClientEntry]:
+        """Return the ports, databases and logins that can be probed, by name."""
         return {}
 
-    async def _managed_slots(self) -> Collection[str]:
+    async def first_entry_states(self, names: Collection[str]) -> Sequence[FeatureState]:
+        """Return the states of these entries, after giving a new lab's proxies time to start. Raises ClusterError."""
+        known = self.client_entries()
+        return await asyncio.gather(*(entries.before_faults(known[name], self.failback_s) for name in names))
+
+    def _named_slots(self) -> Mapping[str, FeatureKind]:
+        """Return the kind of each slot that the user's files require, by the slot's name."""
+        return {}
+
+    def _is_archive_named(self) -> bool:
+        """Return whether the user's files make any node archive its WAL."""
+        return False
+
+    async def managed_slots(self) -> Collection[str]:
         """Return the logical slots that the manager maintains, after giving it time to copy them to the standbys."""
         return ()
 
     async def feature_states(self) -> Sequence[FeatureState]:
         """Return the state of each configured feature, such as WAL archiving or a read port. Raises ClusterError."""
-        managed = await self._managed_slots()
+        managed = await self.managed_slots()
+        ports = [name for name, entry in self.client_entries().items() if entry.kind is FeatureKind.READ_PORT]
         async with self._primary_session() as primary:
             states = [
                 await replication.synchronous_if_configured(primary),
-                await archiving.before_faults(primary),
-                *await replication.logical_slots(primary, managed),
-                *await read_ports.before_faults(self._read_ports(), primary, self.failback_s),
+                await archiving.before_faults(primary, is_expected=self._is_archive_named()),
+                *await replication.slots(primary, managed, self._named_slots()),
             ]
+        for port in await self.first_entry_states(ports):
+            states.append(replace(port, node=primary.name) if port.is_required else port)
         return [state for state in states if state is not None]
 
     async def recheck_features(self, wanted: Sequence[FeatureState], since_ns: int) -> Sequence[FeatureState]:
@@ -65,13 +82,12 @@ class FeaturedServers(ProbedServers):
 
         Return their states. Raises ClusterError.
         """
-        ports, spec = self._read_ports(), cast("Cluster", self).spec
+        ports, spec = self.client_entries(), cast("Cluster", self).spec
         states = []
         for state in wanted:
             port = ports.get(state.name)
             if port and port.can_serve_without(affected, spec):
-                error = await port.read()
-                states.append(replace(state, level=0, detail=error) if error else state)
+                states.append(await port.probe())
         return states
 
     async def _feature_again(self, old: FeatureState, primary: PrimarySession, since_ns: int) -> FeatureState:
@@ -79,9 +95,9 @@ class FeaturedServers(ProbedServers):
             return await replication.synchronous(primary)
         if old.kind is FeatureKind.ARCHIVING:
             return await archiving.after_recovery(primary, since_ns, old.node)
-        if old.kind is FeatureKind.LOGICAL_SLOT:
-            return await replication.logical_slot_again(primary, old)
-        return await read_ports.state_of(old.name, self._read_ports().get(old.name), primary)
+        if old.kind in SLOT_KINDS:
+            return await replication.slot_again(primary, old)
+        return await entries.after_recovery(old, self.client_entries().get(old.name), primary)
 
     @contextlib.asynccontextmanager
     async def _primary_session(self) -> AsyncIterator[PrimarySession]:

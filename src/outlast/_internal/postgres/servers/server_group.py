@@ -16,10 +16,11 @@ from outlast._internal.lab.hosts.base import Host, Lab, ProcessInfo
 from outlast._internal.lab.interfaces import maintenance
 from outlast._internal.lab.interfaces.base import Cluster, NodeView, Role
 from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.features import ClientEntry
 from outlast._internal.lab.interfaces.kept_probes import probe
 from outlast._internal.lab.interfaces.probes import leadership_trouble
 from outlast._internal.lab.interfaces.wait import wait_for
-from outlast._internal.postgres.features.read_ports import ReadPort, published_ports
+from outlast._internal.postgres.features.entries import published_ports
 from outlast._internal.postgres.features.servers import FeaturedServers
 from outlast._internal.postgres.servers import process_watch, server, views
 from outlast._internal.postgres.servers.seed import SUPERUSER
@@ -77,7 +78,8 @@ class ServerGroup(FeaturedServers):
         port = self.lab.published.get(member)
         return port.port if port else None
 
-    def _read_ports(self) -> Mapping[str, ReadPort]:
+    def client_entries(self) -> Mapping[str, ClientEntry]:
+        """Return the read port of each kind of proxy."""
         return published_ports(cast("Cluster", self))
 
     async def connect(

@@ -22,8 +22,8 @@ class FaultEffects:
 
     Otherwise the verdict is ``invalid``, because the problem lies with Outlast and not with the cluster. A
     cluster that does not recover after a successful heal is reported by ``recovery`` and ``rejoin`` instead.
-    The verdict is ``fail`` if the cluster manager accepted an operation and did not finish it, and
-    ``unknown`` if a fault's effect could not be confirmed.
+    The verdict is ``fail`` if the cluster manager accepted an operation and did not finish it, or if the user's
+    command failed. It is ``unknown`` if a fault's effect could not be confirmed.
 
     Attributes:
         planned: The number of injections in the plan.
@@ -53,6 +53,10 @@ class FaultEffects:
             if spoiled:
                 summary = f"{len(spoiled)} of {plural(count, 'fault')} {what}, so the run proves nothing"
                 return Finding(self.name, Verdict.INVALID, summary, evidence=evidence)
+        if failed := [fault for fault in faults if fault.ending == Ending.FAILED]:
+            return Finding(
+                self.name, Verdict.FAIL, failed[0].ending_evidence, evidence=_evidence(failed, history)
+            )
         if count < self.planned:
             summary = f"only {count} of {self.planned} planned faults were injected before the run ended"
             return Finding(self.name, Verdict.INVALID, summary, obstacle="steps-left-out")

@@ -11,6 +11,7 @@ STILL_WORKS: Final = "still_works"
 """The name of the check that compares the features before and after the faults. Its limit has the same name."""
 ALREADY_BROKEN: Final = "already_broken"
 """A key in the evidence of the ``still_works`` check. It records whether a feature was broken before the faults."""
+ARCHIVES: Final = "archives"
 
 
 class FeatureKind(StrEnum):
@@ -21,8 +22,27 @@ class FeatureKind(StrEnum):
 
     SYNCHRONOUS = "synchronous"
     READ_PORT = "read-port"
+    PORT = "port"
+    DATABASE = "database"
+    LOGIN = "login"
     ARCHIVING = "archiving"
     LOGICAL_SLOT = "logical-slot"
+    PHYSICAL_SLOT = "physical-slot"
+
+
+SLOT_KINDS: Final = (FeatureKind.LOGICAL_SLOT, FeatureKind.PHYSICAL_SLOT)
+
+
+def feature_name(kind: FeatureKind, subject: str) -> str:
+    """Return the name of a port, a database, a login or a slot, such as "the logical slot orders"."""
+    return f"the {kind.replace('-', ' ')} {subject}"
+
+
+def duty_of(kind: FeatureKind, name: str) -> str:
+    """Return a feature's duty in the matrix of hosts and duties."""
+    if kind in SLOT_KINDS:
+        return f"slot {name.removeprefix(feature_name(kind, ''))} carries on"
+    return ARCHIVES if kind is FeatureKind.ARCHIVING else f"{name.removeprefix('the ')} works"
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +63,7 @@ class FeatureState:
             work or to fail. Otherwise "".
         position: For a managed logical slot that has no consumer, the slot's WAL position, which must not move
             because nothing reads from the slot. Otherwise "".
+        is_required: Whether the user's files promise this broken feature, and no limit of the lab explains its state.
     """
 
     kind: FeatureKind
@@ -54,6 +75,7 @@ class FeatureState:
     needs: tuple[str, ...] = ()
     node: str = ""
     position: str = ""
+    is_required: bool = False
 
 
 @dataclass(frozen=True, slots=True)

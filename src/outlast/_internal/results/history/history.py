@@ -40,6 +40,8 @@ class Ending(StrEnum):
     """The fault ended although it should have lasted, so the run did not test what it was meant to test."""
     HUNG = "hung"
     """The manager accepted an operation and did not finish it in time."""
+    FAILED = "failed"
+    """The user's command exited with an error, or ran out of time."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,6 +11,7 @@ _ENDINGS: Final[dict[str, str]] = {
     Ending.INTERRUPTED: "ended by another step",
     Ending.LEAKED: "DID NOT LAST",
     Ending.HUNG: "HUNG",
+    Ending.FAILED: "FAILED",
 }
 
 

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Iterator
+from statistics import mode
 from typing import Final, NamedTuple
 
 from outlast._internal.deployment.formats.addresses import is_address
 from outlast._internal.deployment.formats.conf_units import as_boolean
 from outlast._internal.deployment.formats.hba import PASSWORD_METHODS, REPLICATION, embedded_rules
+from outlast._internal.deployment.formats.pgbouncer import auth_file_entries, secret_form
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
-from outlast._internal.deployment.model.haproxy import HaproxyBackend
 from outlast._internal.deployment.model.keepalived import keepalived_of
 from outlast._internal.deployment.model.pgbouncer import pgbouncer_in_lab, pgbouncer_of
 from outlast._internal.deployment.model.pgpool import PgpoolInstance
@@ -21,9 +23,8 @@ from outlast._internal.deployment.stack.facts import host_facts, logins, stateme
 from outlast._internal.deployment.stack.passwords import pgpool_logins
 from outlast._internal.places.as_written.production.observed import application_roles
 from outlast._internal.places.as_written.production.settings import script_code, server_settings
-from outlast._internal.places.as_written.section import ReadPortFacts
 
-_ANYWHERE: Final = ("", "*", "0.0.0.0", "::", "[::]")
+ANYWHERE: Final = ("", "*", "0.0.0.0", "::", "[::]")
 LOCAL: Final = ("", "localhost", "127.0.0.1", "::1")
 _VIRTUAL: Final = re.compile(r"""(?i)(?:\bVIP\w*=|\bip (?:-4 )?a\w* add )['"]?(\d+(?:\.\d+){3})""")
 """Matches the address that a script or a command adds to its host."""
@@ -90,7 +91,7 @@ def entry_of(stack: Stack) -> str:
     }
     names = {address: name for name, address in reversed(stack.names.items())}
     chosen = [
-        (virtual.get(host.name, host.address) if bound in _ANYWHERE else bound, port)
+        (virtual.get(host.name, host.address) if bound in ANYWHERE else bound, port)
         for host, bound, port in places
     ]
     ends = dict.fromkeys([end for end in chosen if end[0] in virtual.values()] or chosen)
@@ -103,50 +104,6 @@ def entry_of(stack: Stack) -> str:
     if has_certificate:
         entry += " sslmode=verify-full"
     return entry
-
-
-def read_ports_of(stack: Stack) -> dict[str, ReadPortFacts]:
-    """Describe each HAProxy port for read-only traffic from other hosts, keyed by ``HOST:PORT``.
-
-    If the port is bound to all addresses, HOST is the proxy's virtual IP if it has one, or else the proxy's own
-    address. A host name replaces the address if one is known.
-    """
-    moving = virtual_addresses(stack)
-    virtual = {host: address for address, hosts in reversed(moving.items()) for host in hosts}
-    names = {address: name for name, address in reversed(stack.names.items())}
-    deployment = Deployment.of(stack)
-    ports: dict[str, ReadPortFacts] = {}
-    for haproxy in deployment.haproxy:
-        host = haproxy.service.host
-        write_ports = {bound.port for backend in haproxy.write_backends for bound in backend.ports}
-        for backend in haproxy.read_backends:
-            for bound in backend.ports:
-                if bound.port in write_ports or (bound.host and bound.host in LOCAL):
-                    continue
-                address = virtual.get(host.name, host.address) if bound.host in _ANYWHERE else bound.host
-                is_virtual = stack.names.get(address, address) in moving
-                can_move = is_virtual and len(deployment.haproxy) > 1
-                ports[f"{names.get(address, address)}:{bound.port}"] = ReadPortFacts(
-                    hosts=[] if can_move else [host.name],
-                    standbys_min=_standbys_min(backend, deployment),
-                    drops_primary_s=backend.time_to_drop_primary_s,
-                )
-    return ports
-
-
-def _standbys_min(backend: HaproxyBackend, deployment: Deployment) -> int:
-    """Return how many standbys must be healthy to be sure that a read backend has a server to use."""
-    standbys = max(1, len(deployment.nodes) - 1)
-    if len(backend.servers) == 1 or backend.section.endpoint.startswith("async"):
-        return standbys
-    set_aside = [
-        node
-        for node in deployment.patroni.nodes
-        if not node.may_lead
-        or node.local.barring_tag("sync")
-        or node.local.settings["tags.noloadbalance"].value
-    ]
-    return min(standbys, 1 + len(set_aside))
 
 
 def uses_tls(stack: Stack) -> bool:
@@ -194,21 +151,44 @@ def password_files(stack: Stack) -> Iterator[tuple[HostService, str]]:
             yield service, name if name.startswith("/") else f"{service.config.rpartition('/')[0]}/{name}"
 
 
+def listed_secrets(stack: Stack) -> dict[str, dict[str, str]]:
+    """Return the users in the poolers' password files, by host. Each has its password, or "" if that is not plain."""
+    listed = defaultdict[str, dict[str, str]](dict)
+    for service, path in password_files(stack):
+        text, own = service.host.text(path), listed[service.host.name]
+        if service.program == "pgbouncer":
+            own |= {
+                user: "" if secret_form(secret) else secret
+                for user, secret in auth_file_entries(text).items()
+            }
+        else:
+            own |= dict(re.findall(r"(?m)^([^\s:#]+):(?:TEXT(\S+))?", text))
+    return dict(listed)
+
+
 def pooler_passwords(stack: Stack) -> dict[str, str]:
-    """Return the plain-text passwords in the poolers' password files, by user."""
-    text = "\n".join(service.host.text(path) for service, path in password_files(stack))
-    return dict(
-        re.findall(r'(?m)^"(.+?)"\s+"(?!md5|SCRAM-)(.+?)"', text) + re.findall(r"(?m)^(\S+?):TEXT(\S+)", text)
-    )
+    """Return the plain-text passwords in the poolers' files, by user. If the files disagree, the majority decides."""
+    found = defaultdict[str, list[str]](list)
+    for secrets in listed_secrets(stack).values():
+        for user, password in secrets.items():
+            if password:
+                found[user].append(password)
+    return {user: mode(passwords) for user, passwords in found.items()}
+
+
+def service_roles(stack: Stack) -> set[str]:
+    """Return the roles with which the cluster's own programs log in."""
+    roles = {name for name, _ in logins(stack).values()} | pgpool_logins(stack).keys()
+    for pooler in map(pgbouncer_of, running(stack, "pgbouncer")):
+        roles.add(pooler.value("auth_user"))
+        roles |= set(pooler.console_users) - set(application_roles(stack))
+    return roles
 
 
 def application(stack: Stack) -> tuple[str, str, str]:
     """Return the clients' likely role and database, and the pooler's name for that database."""
-    reserved = {name for name, _ in logins(stack).values()} | pgpool_logins(stack).keys()
+    reserved = service_roles(stack)
     poolers = [pgbouncer_of(service) for service in running(stack, "pgbouncer")]
-    for pooler in poolers:
-        reserved.add(pooler.value("auth_user"))
-        reserved |= set(pooler.console_users) - set(application_roles(stack))
     rules = [
         rule
         for host in stack.hosts

@@ -30,10 +30,10 @@ from outlast._internal.places.as_written.differences.unit_differences import not
 from outlast._internal.places.as_written.production import observed
 from outlast._internal.places.as_written.production.archive import note_shared_directories
 from outlast._internal.places.as_written.production.auth_query import require_auth_function
+from outlast._internal.places.as_written.production.client_ports import read_ports_of
 from outlast._internal.places.as_written.production.entry import (
     application,
     entry_of,
-    read_ports_of,
     virtual_addresses,
 )
 from outlast._internal.places.as_written.production.rule_settings import rule_settings

@@ -28,15 +28,16 @@ from outlast._internal.lab.clusters.lookup import write_spec
 from outlast._internal.lab.hosts.base import Completed, Lab
 from outlast._internal.lab.interfaces import credentials
 from outlast._internal.lab.interfaces.base import ClusterView, NodeView, OutageModel, Role, RouteView
+from outlast._internal.lab.interfaces.features import ClientEntry
 from outlast._internal.lab.interfaces.wait import accepted, wait_for, wait_until_ready
 from outlast._internal.places.as_written.guest.journal import FAILED, UNSUPPORTED
+from outlast._internal.places.as_written.production.named_features import NamedFeatures
 from outlast._internal.places.as_written.running import archiver, faults, rejoin, returning_services
 from outlast._internal.places.as_written.running.control import HostControl
-from outlast._internal.places.as_written.running.read_ports import probed_ports
+from outlast._internal.places.as_written.running.entries import probed_entries
 from outlast._internal.places.as_written.running.runbook import LabRunbook
 from outlast._internal.places.as_written.sandbox import hosts
 from outlast._internal.places.as_written.section import ROUTE
-from outlast._internal.postgres.features.read_ports import ReadPort
 from outlast._internal.postgres.features.servers import FeaturedServers
 from outlast._internal.postgres.servers import views
 from outlast._internal.postgres.servers.any_encoding import open_connection
@@ -48,6 +49,7 @@ from outlast._internal.postgres.servers.process_watch import waits
 from outlast._internal.postgres.servers.remote_probe import ProbedServer, one_line
 from outlast._internal.postgres.servers.start_time import SERVER_START
 from outlast._internal.results.history.cluster_logs import LOG_RULES
+from outlast._internal.results.history.features import FeatureKind
 from outlast._internal.results.history.rule_settings import RULE_SETTINGS
 from outlast._internal.results.history.server_names import note_servers
 
@@ -71,6 +73,7 @@ class StackCluster(HostControl, FeaturedServers):
     def __init__(self, lab: Lab, spec: ClusterSpec) -> None:
         super().__init__(lab, spec)
         self.credentials = credentials.load(lab.folder)
+        self.named_features = NamedFeatures.load(lab.folder)
         self.model = OutageModel(self.facts["outage_s"], self.facts["outage"])
         self.failback_s = self.facts["failback_s"]
         self.run_notes: Mapping[str, JSON] = {
@@ -261,10 +264,17 @@ class StackCluster(HostControl, FeaturedServers):
         dsn = make_conninfo("", **{key: str(value) for key, value in (usual | entry).items()})
         return tuple(RouteView(f"{ROUTE}-{role}", ROUTE, dsn, None) for role in (Role.PRIMARY, Role.STANDBY))
 
-    def _read_ports(self) -> Mapping[str, ReadPort]:
-        return probed_ports(self, self.routes()[0].dsn)
+    def client_entries(self) -> Mapping[str, ClientEntry]:
+        """Return the ports, databases and logins that the user's files name and the lab can test."""
+        return probed_entries(self, self.named_features.entries, self.routes()[0].dsn)
 
-    async def _managed_slots(self) -> Collection[str]:
+    def _named_slots(self) -> Mapping[str, FeatureKind]:
+        return {slot.name: slot.kind for slot in self.named_features.slots if not slot.obstacle}
+
+    def _is_archive_named(self) -> bool:
+        return self.named_features.archives
+
+    async def managed_slots(self) -> Collection[str]:
         """Wait until Patroni has copied its logical slots to the standbys, and return the slots' names.
 
         Patroni restarts each standby to copy a slot. A new lab must not fail over before the copies exist.

@@ -39,7 +39,7 @@ from outlast._internal.results.checkers.causes.symptoms import Symptom, symptoms
 from outlast._internal.results.checkers.definition import Slowed, definition_of
 from outlast._internal.results.checkers.durability.writes import seconds_in
 from outlast._internal.results.history.features import STILL_WORKS
-from outlast._internal.results.history.history import History, LogExcerpt
+from outlast._internal.results.history.history import Ending, History, LogExcerpt
 from outlast._internal.results.history.op import NEVER
 from outlast._internal.results.history.programs import PROGRAM_CAUSES
 
@@ -109,6 +109,8 @@ class Diagnostician:
             return _OVERLOAD
         if finding.name == "fault_effects" and finding.verdict is not Verdict.FAIL:
             return _FAULT_NOT_PROVED
+        if finding.name == "fault_effects" and any(fault.ending == Ending.FAILED for fault in history.faults):
+            return Cause("command-failed", "A command in the drill's timeline failed.")
         if history.final is None and (finding.verdict, finding.obstacle) == (
             Verdict.UNKNOWN,
             "no-final-read",

@@ -1,0 +1,162 @@
+"""Judges a cluster's ports, databases, logins, slots and archive after each step of the tour."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Callable, Sequence
+from dataclasses import dataclass, replace
+from typing import Final, cast
+
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.drill.run.entry_downtime import EntryDowntimes
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.features import ShowsFeatures
+from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty
+from outlast._internal.results.history.features import FeatureKind, FeatureState, duty_of
+from outlast._internal.results.history.history import FaultRecord
+
+ENTRY_WAIT_S_MIN: Final = 5.0
+
+Attempts = Callable[[float], AsyncIterator[int]]
+"""Yields the time of the first attempt once for each attempt, for a number of seconds."""
+
+
+@dataclass(frozen=True, slots=True)
+class _StepEnd:
+    """The state of the cluster after a step. ``affected`` has the members that are down or have a fault."""
+
+    primary: str | None
+    affected: set[str]
+    since_ns: int
+    limit_s: float
+    attempts: Attempts
+
+    @property
+    def when(self) -> str:
+        """A clause that describes the state."""
+        lost = f", during the fault on {', '.join(sorted(self.affected))}" if self.affected else ""
+        return f"while {self.primary} was the primary{lost}"
+
+
+class FeatureDuties:
+    """The duties of the features of a cluster that implements ``ShowsFeatures``.
+
+    Args:
+        before: The states of the features before the first fault.
+
+    Attributes:
+        failed: The state of each feature that has failed, by name. Its ``detail`` starts by saying when.
+    """
+
+    def __init__(self, cluster: Cluster, before: Sequence[FeatureState]) -> None:
+        self._cluster, self._features = cluster, cast("ShowsFeatures", cluster)
+        self._entries = self._features.client_entries()
+        self._before = {state.name: state for state in before}
+        self._downtimes = EntryDowntimes()
+        self._first_primary: str | None = None
+        self._visited: set[str | None] = set()
+        self.failed: dict[str, FeatureState] = {}
+
+    @contextlib.asynccontextmanager
+    async def watching(self) -> AsyncIterator[None]:
+        """Record which entries work before the first fault, and sample those during a ``with`` block."""
+        self._first_primary = (await self._cluster.view()).primary
+        self._visited.add(self._first_primary)
+        unseen = [name for name in self._entries if name not in self._before]
+        self._before |= {state.name: state for state in await self._features.first_entry_states(unseen)}
+        working = []
+        for name, entry in self._entries.items():
+            if self._before[name].level:
+                working.append(entry)
+            else:
+                self._before[name] = replace(self._before[name], node=await entry.culprit())
+        async with self._downtimes.sampling(working):
+            yield
+
+    async def after_step(
+        self, faults: Sequence[FaultRecord], since_ns: int, limit_s: float, attempts: Attempts
+    ) -> list[HostDuty]:
+        """Wait for the features, and return their duties. See ``FeatureWatch.duties``."""
+        view = await self._cluster.view()
+        affected = {name for fault in faults if fault.healed_ns is None for name in fault.targets}
+        affected |= {node.name for node in view.nodes if node.state == "unreachable"}
+        step = _StepEnd(view.primary, affected, since_ns, limit_s, attempts)
+        wanted = [state for state in self._before.values() if state.name not in self.failed]
+        self._downtimes.is_paused = True
+        try:
+            duties = await asyncio.gather(*(self._judged(state, step) for state in wanted if state.level))
+            # These get a single probe, so they wait until the others have recovered.
+            duties += await asyncio.gather(
+                *(self._judged(state, step) for state in wanted if not state.level)
+            )
+        finally:
+            self._downtimes.is_paused = False
+        self._visited.add(view.primary)
+        if not affected and any(state.position and state.name not in self.failed for state in wanted):
+            await self._features.managed_slots()
+        return [duty for duty in duties if duty]
+
+    async def _judged(self, before: FeatureState, step: _StepEnd) -> HostDuty | None:
+        try:
+            if not before.level:
+                return await self._broken_from_the_start(before, step)
+            if before.name in self._entries:
+                return await self._entry_duty(before, step)
+            return await self._server_duty(before, step)
+        except ClusterError as error:
+            return _duty(before, f"it could not be observed: {error.message}")
+
+    async def _entry_duty(self, before: FeatureState, step: _StepEnd) -> HostDuty | None:
+        entry = self._entries[before.name]
+        if not entry.can_serve_without(step.affected, self._cluster.spec):
+            return None
+        left_s = step.limit_s - seconds_between(step.since_ns, now_ns())
+        async for _since_ns in step.attempts(max(left_s, ENTRY_WAIT_S_MIN)):
+            state = await self._downtimes.recorded(entry.route, entry.probe)
+            if state.level:
+                duty = replace(_duty(state, state.detail), state="proved")
+                break
+        else:
+            duty = self._failure(replace(state, node=await entry.culprit()), step.when)
+        if entry.sample is None:
+            return duty
+        return replace(duty, downtime_s=self._downtimes.longest_s(entry.route, step.since_ns))
+
+    async def _server_duty(self, before: FeatureState, step: _StepEnd) -> HostDuty | None:
+        is_sync = before.kind is FeatureKind.SYNCHRONOUS
+        async for since_ns in step.attempts(
+            max(self._features.features_wait_s, self._cluster.model.outage_s)
+        ):
+            (state,) = await self._features.recheck_features([before], since_ns)
+            if state.level >= before.level:
+                return replace(_duty(state, state.detail), state="proved")
+            if not step.affected.isdisjoint(state.needs):
+                return None
+        is_primarys = is_sync or before.kind is FeatureKind.ARCHIVING or before.position
+        return self._failure(replace(state, node=(step.primary or "") if is_primarys else ""), step.when)
+
+    async def _broken_from_the_start(self, before: FeatureState, step: _StepEnd) -> HostDuty:
+        """Fail a feature if the lab cannot be the reason: the files require it, or it works on other hosts."""
+        at_first = f"at the start, while {self._first_primary} was the primary"
+        if entry := self._entries.get(before.name):
+            if before.is_required or (await entry.probe()).level:
+                return self._failure(before, at_first)
+        elif before.node and step.primary not in self._visited:
+            (state,) = await self._features.recheck_features([before], now_ns())
+            if state.level:
+                return self._failure(before, at_first)
+            if before.is_required:
+                return self._failure(replace(state, node=""), step.when)
+        untested = _duty(before, f"it did not work in the lab even before the faults: {before.detail}")
+        return replace(untested, is_testable=before.is_required)
+
+    def _failure(self, state: FeatureState, when: str) -> HostDuty:
+        self.failed[state.name] = replace(state, detail=f"{when}: {state.detail}")
+        duty = _duty(state, f"{state.name} did not work {when}: {state.detail}")
+        return replace(duty, host=state.node or WHOLE_CLUSTER, state="failed")
+
+
+def _duty(state: FeatureState, reason: str) -> HostDuty:
+    return HostDuty(WHOLE_CLUSTER, duty_of(state.kind, state.name), reason=reason)
