@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import re
 from collections import ChainMap, Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -13,6 +14,7 @@ from typing import Final
 from pydantic import TypeAdapter, ValidationError
 
 import outlast
+from outlast._internal.lab.interfaces.hooks import HasRunNotes
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config.document import read_document
 from outlast._internal.base.config.stored import stored_cluster
@@ -136,6 +138,13 @@ def logged_lines(
     secrets = known_secrets(cluster)
     kept = (replace(line, text=redacted_log(line.text, secrets)) for line in (*lines, *waits))
     return tuple(sorted(kept, key=lambda line: line.at_ns))
+
+
+def refusal_patterns(cluster: Cluster) -> list[re.Pattern[str]]:
+    """Return the patterns of the lines in which a cluster's manager logs why it does not promote a standby."""
+    notes = cluster.run_notes if isinstance(cluster, HasRunNotes) else {}
+    rules = _standby_rules_of(_logging_system(cluster.spec.system, notes))
+    return [line.match for rule in rules for line in rule.when if line.log != "fault"]
 
 
 def explained_again(

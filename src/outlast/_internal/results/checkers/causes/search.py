@@ -22,6 +22,8 @@ A cause is logged shortly before its effect, and some programs log timestamps on
 """
 TRAIL_NS: Final = 3 * NS_PER_S // 2
 FINDING_LOG: Final = "finding"
+HOP_LOG: Final = "hops"
+"""The log of the hops at which probes found writes stuck. Each line is ``PROBLEM PROGRAM: SENTENCE``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +71,7 @@ class LogSearch:
         proof, values = matched
         proof += [found[0] for pattern in rule.quote if (found := self._first(pattern))]
         remedy = remedy and remedy.format_map(values)
-        shown = quoted_lines((line for line in proof if line.log != FINDING_LOG), history)
+        shown = quoted_lines((line for line in proof if line.log not in (FINDING_LOG, HOP_LOG)), history)
         lasted_s = max(0, proof[0].last_ns - proof[0].at_ns) / NS_PER_S
         is_permanent = rule.permanent and lasted_s >= rule.permanent_after_s
         return Cause(rule.id, rule.cause.format_map(values), shown, remedy, is_permanent)

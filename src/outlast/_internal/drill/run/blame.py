@@ -1,0 +1,88 @@
+"""Gathers the evidence against a host while a failure lasts: the stuck hop, and the errors that the host logged."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import re
+from dataclasses import replace
+from typing import Final
+
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.secrets import redacted_log
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.run.cause_rules import refusal_patterns
+from outlast._internal.drill.run.log_excerpts import folded_lines
+from outlast._internal.drill.run.stored_configuration import known_secrets
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.hops import ProbesHops, StuckHop
+from outlast._internal.results.checkers.causes.search import HOP_LOG
+from outlast._internal.results.history.history import LogExcerpt
+
+_TIMEOUT_S: Final = 12.0
+_LASTING: Final = re.compile(
+    r"(?i)no such file|not found|does not exist|permission denied|authentication failed|pg_hba|could not resolve"
+    r"|not support|not a child of|forked off|already been removed|pg_rewind: (error|fatal)|cannot bind"
+)
+"""Matches the errors that do not pass with time."""
+_SEVERE: Final = re.compile(r"(?i)\b(error|fatal|panic|critical|alert|failed|unable to|is down)\b")
+_ROUTINE: Final = re.compile(
+    r"read-only transaction|database system is|administrator command|STATEMENT:|\.s\.PGSQL|^File \"|^raise "
+    r"|\.history|(?i:etcd)|MaxRetryError|Request failed to"
+)
+"""Matches the errors that a sound host also logs around a failover."""
+_OTHER_LOGS: Final = ("etcd", "consul", "zookeeper", "haproxy", "pgbouncer", "keepalived", "fault", "unsupported")
+"""The logs that do not explain what a database node did."""
+
+
+async def probe_hops(cluster: Cluster, since_ns: int, route: str = "") -> StuckHop | None:
+    """Return the hop at which writes are stuck, with what it has logged since a monotonic time, redacted.
+
+    The result is None if there is no primary, every hop works, or the cluster cannot be probed.
+    """
+    if not isinstance(cluster, ProbesHops):
+        return None
+    try:
+        async with asyncio.timeout(scaled(_TIMEOUT_S)):
+            hop = await cluster.stuck_hop(route)
+    except Exception as error:  # noqa: BLE001 - a run and its verdict must not be lost to their explanation
+        logging.getLogger("outlast.run.blame").warning("warning: cannot probe the hops: %s", type(error).__name__)
+        return None
+    if hop is None:
+        return None
+    sentence = hop.sentence
+    if logged := await asyncio.to_thread(telling_error, cluster, hop.host, since_ns, hop.program):
+        sentence += f" {logged}"
+    return replace(hop, sentence=redacted_log(sentence, known_secrets(cluster)))
+
+
+def hop_line(hop: StuckHop, at_ns: int) -> LogExcerpt:
+    """Return a stuck hop as a line for ``RunRecord.waits``, from which the cause of an outage is found."""
+    return LogExcerpt(at_ns, hop.host, HOP_LOG, f"{hop.problem} {hop.program}: {hop.sentence}", last_ns=at_ns)
+
+
+def telling_error(cluster: Cluster, host: str, since_ns: int, program: str = "") -> str:
+    """Return a sentence that quotes the most telling error that a host has logged since a monotonic time, or "".
+
+    An error that does not pass with time is preferred, and then the manager's reason for not promoting the host. Among
+    equals, the latest wins. Secrets are redacted.
+
+    Args:
+        program: Whose log to read. By default, those of the manager, PostgreSQL and the user's scripts are read.
+    """
+    refusals = refusal_patterns(cluster)
+
+    def weight(line: LogExcerpt) -> tuple[bool, bool, bool]:
+        is_refusal = any(pattern.search(line.text) for pattern in refusals)
+        return bool(_LASTING.search(line.text)), is_refusal, bool(_SEVERE.search(line.text))
+
+    errors = []
+    for line in folded_lines(cluster, host, since_ns, now_ns()):
+        is_wanted = line.log.startswith(program) if program else line.log not in _OTHER_LOGS
+        if is_wanted and any(weight(line)) and not _ROUTINE.search(line.text):
+            errors.append(line)
+    if not errors:
+        return ""
+    line = max(errors, key=lambda line: (weight(line), line.last_ns))
+    text = " ".join(redacted_log(line.text, known_secrets(cluster)).split())
+    return f"The {line.log} log of {host} has: {text.rstrip('.')}."

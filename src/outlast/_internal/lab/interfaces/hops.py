@@ -1,0 +1,48 @@
+"""The optional member through which a cluster shows where the clients' writes are stuck."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Literal, Protocol, runtime_checkable
+
+HopProblem = Literal[
+    "address-not-held",
+    "address-kept",
+    "down",
+    "misrouted",
+    "not-repointed",
+    "reaches-standby",
+    "fails",
+    "old-connections",
+    "commit-waits",
+]
+"""What is wrong with a hop. The rules in ``causes.yaml`` choose their advice by it."""
+
+
+@dataclass(frozen=True, slots=True)
+class StuckHop:
+    """The hop between the clients and the primary at which writes stop.
+
+    Attributes:
+        host: The host to repair.
+        program: The program to repair, such as ``haproxy`` or ``postgres``, or "" if that is not known.
+        sentence: What the probes saw. It names the host.
+    """
+
+    host: str
+    program: str
+    sentence: str
+    problem: HopProblem = "fails"
+
+
+@runtime_checkable
+class ProbesHops(Protocol):
+    """A cluster that can probe each hop between its clients and its primary."""
+
+    async def stuck_hop(self, route: str = "") -> StuckHop | None:
+        """Return the stuck hop, or None if there is no primary or every hop works. Nothing is written.
+
+        Args:
+            route: The kind of route that the clients take, or "" for the cluster's own.
+        """
+        ...

@@ -1,0 +1,1 @@
+"""Finds the hop between the clients and the primary at which writes are stuck."""

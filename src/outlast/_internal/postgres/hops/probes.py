@@ -1,0 +1,94 @@
+"""The probes of single hops. Each runs on the hop's own host, so that faults and pg_hba.conf apply to it."""
+
+from __future__ import annotations
+
+import re
+import socket
+from ipaddress import IPv4Address
+from typing import Final, NamedTuple
+
+from psycopg.conninfo import conninfo_to_dict
+
+from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.clusters.service_registry import process_ids
+from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.hops import StuckHop
+from outlast._internal.postgres.builds.clients import lab_build
+from outlast._internal.postgres.hops.layout import Hop
+from outlast._internal.postgres.servers.probed import ProbedServers
+
+TIMEOUT_S: Final = 3.0
+_LOG: Final = "log/fault.log"
+_IS_READ_ONLY: Final = "/*NO LOAD BALANCE*/ SELECT current_setting('transaction_read_only')"
+"""The comment makes Pgpool-II send the query where it sends writes."""
+_WAITING_COMMITS: Final = """
+SELECT current_setting('synchronous_standby_names') FROM pg_stat_activity
+WHERE wait_event = 'SyncRep' AND query_start < now() - interval '1 second' LIMIT 1
+"""
+_ESTABLISHED: Final = "01"
+
+
+class LoginResult(NamedTuple):
+    """The result of a login and a query. ``error`` is "" if the session could have written."""
+
+    error: str = ""
+    is_read_only: bool = False
+
+
+async def try_login(cluster: Cluster, host: str, dsn: str) -> LoginResult:
+    """Log in from a host with the clients' password. Raises ClusterError or HostError if psql cannot run."""
+    build = lab_build(cluster.lab)
+    if build is None:
+        raise ClusterError("the lab's psql is not installed")
+    options = conninfo_to_dict(dsn)
+    timeout_s = TIMEOUT_S * len(str(options["host"]).split(","))
+    environment = {"PGPASSWORD": cluster.credentials.password(cluster.spec.user)}
+    psql = Program("psql", [build.program("psql"), "-XqwAt", "-c", _IS_READ_ONLY, dsn], _LOG, environment)
+    try:
+        done = await cluster.lab.hosts[host].run(psql, timeout_s=scaled(timeout_s))
+    except TimeoutError:
+        return LoginResult(f"no answer within {scaled(timeout_s):.0f} s")
+    if done.code:
+        error = done.stderr.strip().partition("\n")[0].split(" failed: ", 1)[-1]
+        return LoginResult(" ".join(error.split()) or "psql failed")
+    if done.stdout.strip() == "on":
+        return LoginResult("the session is read-only", is_read_only=True)
+    return LoginResult()
+
+
+async def held_addresses(host: Host) -> set[str]:
+    """Return the IPv4 addresses that a host has now, without loopback. A host that is off or frozen has none."""
+    try:
+        routes = await _output(host, "cat", "/proc/net/fib_trie")
+    except (HostError, TimeoutError):
+        return set()
+    return set(re.findall(r"-- (?!127\.)([\d.]+)\n(?: +/.*\n)*? +/32 host LOCAL", routes))
+
+
+async def connected_ends(cluster: Cluster, hop: Hop) -> set[tuple[str, int]]:
+    """Return the remote address and port of each of a program's connections. Source: Linux's proc_net_tcp.rst."""
+    host = cluster.lab.hosts[hop.host]
+    directories = [f"/proc/{pid}/fd" for pid in await process_ids(cluster, hop.host, hop.program)]
+    descriptors = await _output(host, "ls", "-l", "/dev/null", *directories)
+    ends = set()
+    for fields in map(str.split, (await _output(host, "cat", "/proc/net/tcp")).splitlines()[1:]):
+        remote, state, inode = fields[2], fields[3], fields[9]
+        if state == _ESTABLISHED and f"socket:[{inode}]" in descriptors:
+            address, port = (int(part, 16) for part in remote.split(":"))
+            ends.add((str(IPv4Address(socket.ntohl(address))), port))
+    return ends
+
+
+async def waiting_commit(servers: ProbedServers, primary: str) -> StuckHop | None:
+    """Return the primary as the stuck hop if its commits wait for a standby. Raises psycopg.Error or OSError."""
+    rows = await servers.query_node(primary, _WAITING_COMMITS)
+    if not rows:
+        return None
+    sentence = f"Commits on {primary} waited for a synchronous standby ({rows[0][0]})."
+    return StuckHop(primary, "postgres", sentence, "commit-waits")
+
+
+async def _output(host: Host, *argv: str) -> str:
+    return (await host.run(Program(argv[0], argv, _LOG), timeout_s=scaled(TIMEOUT_S))).stdout

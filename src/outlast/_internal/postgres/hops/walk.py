@@ -1,0 +1,214 @@
+"""Follows the clients' path to the primary of a lab, and finds the hop at which it ends.
+
+    clients ─▶ the holder of the address ─▶ its proxy ─▶ the pooler ─▶ the primary's login ─▶ its commit
+
+If a hop is broken, logins also fail at every hop in front of it. The last hop that fails is therefore to blame.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Final, cast
+
+from psycopg.conninfo import make_conninfo
+
+from outlast._internal.deployment.formats.addresses import is_address
+from outlast._internal.drill.workloads.config import CLIENT_HOST
+from outlast._internal.lab.clusters.service_registry import process_ids
+from outlast._internal.lab.interfaces.base import Cluster, Role
+from outlast._internal.lab.interfaces.hops import HopProblem, StuckHop
+from outlast._internal.postgres.hops import probes
+from outlast._internal.postgres.hops.layout import Hop, HopLayout, HopTarget, entry_targets
+from outlast._internal.postgres.servers.probed import ProbedServers
+
+_HOPS_MAX: Final = 5
+"""Ends the walk through proxies that forward to each other."""
+
+
+async def find_stuck_hop(cluster: Cluster, layout: HopLayout) -> StuckHop | None:
+    """Return the stuck hop, or None if there is no primary or every hop works."""
+    hosts = [host for host in cluster.lab.hosts.values() if host.is_on]
+    view, held = await asyncio.gather(cluster.view(), asyncio.gather(*map(probes.held_addresses, hosts)))
+    if view.primary is None:
+        return None
+    addresses = {host.name: own for host, own in zip(hosts, held, strict=True) if own}
+    walk = _HopWalk(cluster, layout, view.primary, addresses)
+    standbys = [node.name for node in view.nodes if node.role is Role.STANDBY and node.healthy]
+    return (
+        # Waiting commits come first, because they fill the pools and so make the hops in front of them fail.
+        await probes.waiting_commit(cast("ProbedServers", cluster), view.primary)
+        or await walk.failing_hop()
+        or await walk.hop_with_old_connections(standbys)
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class _HopLink:
+    """A connection on the path. ``host`` has the target's address, or is "", and ``receiver`` should listen there."""
+
+    sender: Hop
+    target: HopTarget
+    host: str
+    receiver: Hop | None
+
+
+@dataclass(frozen=True, slots=True)
+class _HopWalk:
+    """The clients' path at one moment. ``addresses`` has the current addresses of each host that responds."""
+
+    cluster: Cluster
+    layout: HopLayout
+    primary: str
+    addresses: Mapping[str, set[str]]
+
+    async def failing_hop(self) -> StuckHop | None:
+        """Return the hop that keeps a new connection from writing, or None if there is none."""
+        path = self._path()
+        results = await self._try_links(path)
+        stuck = None
+        for link, result in zip(path, results, strict=True):
+            if result and not result.error:
+                if stuck is None:
+                    return None
+                return replace(stuck, sentence=f"{stuck.sentence} The next hop, {link.receiver}, worked.")
+            if obstacle := await self._obstacle(link):
+                return obstacle
+            if result and link.receiver:
+                stuck = self._failed_login(link, link.receiver, result)
+        return stuck
+
+    async def hop_with_old_connections(self, standbys: Sequence[str]) -> StuckHop | None:
+        """Return a proxy that is still connected to a node that is neither the primary nor one of ``standbys``."""
+        lost = {node.name for node in self.cluster.spec.nodes} - {self.primary, *standbys}
+        for proxy in [link.sender for link in self._path()[1:]]:
+            for address, port in sorted(await probes.connected_ends(self.cluster, proxy)):
+                old = self._link(proxy, HopTarget(address, port))
+                if old.receiver and old.host in lost:
+                    sentence = (
+                        f"{proxy} still waited on its connections to {old.host}, although new connections "
+                        f"reached the primary {self.primary}."
+                    )
+                    return _blame(proxy, "old-connections", sentence)
+        return None
+
+    # The path
+
+    def _path(self) -> list[_HopLink]:
+        return self._path_from(Hop(CLIENT_HOST, "", targets=entry_targets(self.layout.dsn)), _HOPS_MAX)
+
+    def _path_from(self, sender: Hop, hops_left: int) -> list[_HopLink]:
+        """Return the links from a hop onwards that come closest to the primary."""
+        paths = []
+        for target in sender.targets:
+            link = self._link(sender, target)
+            path = [link]
+            if link.receiver and link.host in self.addresses and hops_left:
+                path += self._path_from(link.receiver, hops_left - 1)
+            # A pooler in front of a standby is sound. If a proxy has no better target, the proxy is at fault.
+            stays_on_standby = link.host != self.primary and all(later.target.is_local for later in path[1:])
+            if stays_on_standby and len(sender.targets) > 1:
+                path = [replace(link, receiver=None)]
+            paths.append(path)
+        return max(paths, key=lambda path: (path[-1].host == self.primary, len(path)), default=[])
+
+    def _link(self, sender: Hop, target: HopTarget) -> _HopLink:
+        holders = (host for host, held in self.addresses.items() if target.address in held)
+        host = next(holders, self.layout.fixed_addresses.get(target.address, ""))
+        if target.is_local:
+            host = sender.host
+        listeners = (hop for hop in self.layout.listeners if (hop.host, hop.port) == (host, target.port))
+        return _HopLink(sender, target, host, next(listeners, None))
+
+    # The logins
+
+    async def _try_links(self, path: Sequence[_HopLink]) -> list[probes.LoginResult | None]:
+        """Log in over every link at once. The result is None where Outlast cannot log in as the sender does."""
+        dsn = make_conninfo(self.layout.dsn, sslmode="prefer", sslrootcert="/nonexistent")
+        logins = [self._try_entry()]
+        for link in path[1:]:
+            target = link.target
+            dsn = make_conninfo(dsn, host=target.address, hostaddr="", port=target.port)
+            dsn = make_conninfo(dsn, dbname=target.database or None, target_session_attrs="any")
+            logins.append(self._try_link(link, dsn))
+        return await asyncio.gather(*logins)
+
+    async def _try_entry(self) -> probes.LoginResult | None:
+        """Log in once for each node, because a proxy may use them in turn, and return the worst result."""
+        logins = (probes.try_login(self.cluster, CLIENT_HOST, self.layout.dsn) for _ in self.cluster.spec.nodes)
+        return max(await asyncio.gather(*logins), key=lambda result: (result.is_read_only, bool(result.error)))
+
+    async def _try_link(self, link: _HopLink, dsn: str) -> probes.LoginResult | None:
+        has_own_login = link.target.address.startswith("/") or link.target.user
+        if has_own_login or link.receiver is None:
+            return None
+        return await probes.try_login(self.cluster, link.sender.host, dsn)
+
+    def _failed_login(self, link: _HopLink, receiver: Hop, result: probes.LoginResult) -> StuckHop:
+        if result.is_read_only and receiver.targets:
+            sentence = f"{receiver} sent connections for writes to a standby, although {self.primary} was the primary."
+            return _blame(receiver, "reaches-standby", sentence)
+        origin = link.sender.host if link.sender.program else "the clients' host"
+        return _blame(receiver, "fails", f"{receiver} failed a probe from {origin}: {result.error}.")
+
+    # What is wrong with a link, whatever a login says
+
+    async def _obstacle(self, link: _HopLink) -> StuckHop | None:
+        receiver, address = link.receiver, link.target.address
+        movers = self.layout.movers.get(address, ())
+        if movers and not link.host:
+            return await self._without_holder(address, movers)
+        mover = next((mover for mover in movers if mover.host == link.host), None)
+        is_wrong_server = receiver and receiver.program == "postgres" and link.host != self.primary
+        if mover and is_wrong_server:
+            return _blame(mover, "address-kept", f"{mover} held {address}, but {self.primary} was the primary.")
+        if receiver is None or is_wrong_server:
+            return self._misrouted(link.sender)
+        if link.host not in self.addresses:
+            return _blame(receiver, "down", f"{receiver} was down with its host.")
+        if await process_ids(self.cluster, receiver.host, receiver.program):
+            return None
+        if mover and len(movers) > 1 and mover.program != receiver.program:
+            return _blame(mover, "address-kept", f"{mover} kept {address}, although {receiver} was not running.")
+        return _blame(receiver, "down", f"{receiver} was not running.")
+
+    async def _without_holder(self, address: str, movers: Sequence[Hop]) -> StuckHop:
+        """Return the program that should have taken a virtual address."""
+        problem = f"No host held the virtual address {address}"
+        everyone = (mover for group in self.layout.movers.values() for mover in group)
+        for mover in everyone:
+            others = self.addresses.get(mover.host, set()) - self.layout.fixed_addresses.keys()
+            if others and mover not in movers:
+                return _blame(mover, "address-not-held", f"{problem}: {mover} took {min(others)} instead.")
+        alive = [mover for mover in movers if mover.host in self.addresses]
+        if not alive:
+            return _blame(movers[0], "down", f"{problem}: {movers[0]} was down with its host.")
+        for mover in alive:
+            if not await process_ids(self.cluster, mover.host, mover.program):
+                return _blame(mover, "down", f"{problem}: {mover} was not running.")
+        mover = max(alive, key=lambda mover: mover.host == self.primary)
+        return _blame(mover, "address-not-held", f"{problem}: {mover} did not take it.")
+
+    def _misrouted(self, sender: Hop) -> StuckHop | None:
+        """Return who is to blame if no target of a proxy leads to the primary, or None if that is not certain."""
+        links = [self._link(sender, target) for target in sender.targets]
+        if not sender.program or not all(link.host or is_address(link.target.address) for link in links):
+            return None
+        nearest = [link for link in links if link.host == self.primary] or links
+        targets = ", ".join(map(_described, nearest))
+        sentence = f"{sender} did not lead to the primary {self.primary}: it pointed at {targets}."
+        if len(links) == 1 and links[0].host != self.primary and not links[0].target.is_local:
+            for manager in self.layout.repointers.get(sender.program, ()):
+                if manager.host == self.primary:
+                    return _blame(manager, "not-repointed", f"{sentence} No script of {manager} repointed it.")
+        return _blame(sender, "misrouted", sentence)
+
+
+def _described(link: _HopLink) -> str:
+    owner = f"no known service of {link.host}" if link.host else "no host's address"
+    return f"{link.target.address}:{link.target.port} ({link.receiver or owner})"
+
+
+def _blame(hop: Hop, problem: HopProblem, sentence: str) -> StuckHop:
+    return StuckHop(hop.host, hop.program, sentence, problem)
