@@ -30,6 +30,11 @@ from outlast._internal.results.history.assessment import FindingKind
 STANDBY_TARGETS: Final = ("sync-standby", "one-standby")
 UNFENCED: Final = ("not-fenced", "fenced-too-late", "manager-down-without-watchdog")
 """The IDs of the root causes (see ``causes.yaml``) in which an old primary was not fenced, or not in time."""
+_POOLER_TIMEOUTS: Final = Remedy(
+    {"pgbouncer.tcp_user_timeout": 5000, "pgbouncer.tcp_keepidle": 2, "pgbouncer.tcp_keepintvl": 1},
+    "PgBouncer closes a connection to a server or a client whose host has not answered for 5 s.",
+)
+"""The keepalives are for a query that the server had already received: PgBouncer then has nothing to retransmit."""
 
 
 def with_settings(spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
@@ -235,6 +240,11 @@ class RemedyCatalog:
         """Yield remedies that shorten the downtime, such as fencing, faster proxies and shorter failover timeouts."""
         if self.is_caused_by("client-login-refused", "replication-login-refused", "proxy-lacks-server"):
             return
+        if self.is_caused_by("hop-"):
+            return  # no timeout repairs the clients' path
+        if self.is_caused_by("pooler-waits-on-old-primary"):
+            yield _POOLER_TIMEOUTS
+            return
         if self.is_caused_by("no-eligible-standby"):
             return  # no timeout makes a standby eligible
         if self.is_caused_by(*UNFENCED) or self._lasted_until_healed():
@@ -279,7 +289,7 @@ class RemedyCatalog:
 
     def _waited_for_timeouts(self) -> bool:
         """Return whether the manager's timeouts can explain an outage. If not, shortening them only adds risk."""
-        if self._lasted_until_healed() or self.symptom.outlasted_failover:
+        if self._lasted_until_healed() or self.symptom.outlasted_failover or self.is_caused_by("stuck-hop"):
             return False
         if not any(self.faults()):
             return bool(system(self.spec.system).manager_loop_query(self.spec))

@@ -31,7 +31,16 @@ _ROUTINE: Final = re.compile(
     r"|\.history|(?i:etcd)|MaxRetryError|Request failed to"
 )
 """Matches the errors that a sound host also logs around a failover."""
-_OTHER_LOGS: Final = ("etcd", "consul", "zookeeper", "haproxy", "pgbouncer", "keepalived", "fault", "unsupported")
+_OTHER_LOGS: Final = (
+    "etcd",
+    "consul",
+    "zookeeper",
+    "haproxy",
+    "pgbouncer",
+    "keepalived",
+    "fault",
+    "unsupported",
+)
 """The logs that do not explain what a database node did."""
 
 
@@ -46,7 +55,9 @@ async def probe_hops(cluster: Cluster, since_ns: int, route: str = "") -> StuckH
         async with asyncio.timeout(scaled(_TIMEOUT_S)):
             hop = await cluster.stuck_hop(route)
     except Exception as error:  # noqa: BLE001 - a run and its verdict must not be lost to their explanation
-        logging.getLogger("outlast.run.blame").warning("warning: cannot probe the hops: %s", type(error).__name__)
+        logging.getLogger("outlast.run.blame").warning(
+            "warning: cannot probe the hops: %s", type(error).__name__
+        )
         return None
     if hop is None:
         return None

@@ -14,7 +14,6 @@ from typing import Final
 from pydantic import TypeAdapter, ValidationError
 
 import outlast
-from outlast._internal.lab.interfaces.hooks import HasRunNotes
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config.document import read_document
 from outlast._internal.base.config.stored import stored_cluster
@@ -28,6 +27,7 @@ from outlast._internal.drill.run.setting_changes import with_setting_change
 from outlast._internal.drill.run.stored_configuration import known_secrets
 from outlast._internal.drill.run.timeout_cause import TIMEOUTS_EXCEED_LIMIT
 from outlast._internal.lab.interfaces.base import Cluster, Role
+from outlast._internal.lab.interfaces.hooks import HasRunNotes
 from outlast._internal.lab.interfaces.registry import SYSTEMS
 from outlast._internal.lab.interfaces.service import SERVICES
 from outlast._internal.results.checkers.base import Finding

@@ -11,10 +11,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
+from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config import to_document
 from outlast._internal.base.errors import AbortedError, ClusterError
 from outlast._internal.base.timeout_scaling import unscaled
 from outlast._internal.drill.run.aborted_runs import Unjudged, error_finding, store_unjudged
+from outlast._internal.drill.run.blame import hop_line, probe_hops
 from outlast._internal.drill.run.conclude import More, RunRecord, RunResult, RunStart, conclude, recover
 from outlast._internal.drill.run.feature_watch import FeatureWatch
 from outlast._internal.drill.run.live_feed import LiveFeed, announced
@@ -29,6 +31,7 @@ from outlast._internal.lab.clusters import lookup
 from outlast._internal.lab.clusters.observation import Observer
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.hooks import LeavesNodesDown
+from outlast._internal.lab.interfaces.hops import StuckHop
 from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.remote import CollectsLogs, require_sound_route
 from outlast._internal.lab.interfaces.safety import ConfinesLoad, GuardsFaults, within_limits
@@ -38,7 +41,7 @@ from outlast._internal.results.checkers.availability.rejoin import back_in_servi
 from outlast._internal.results.checkers.base import Finding
 from outlast._internal.results.checkers.overload import invalidate_if_overloaded
 from outlast._internal.results.history.features import STILL_WORKS, FeatureRecord
-from outlast._internal.results.history.history import FaultRecord, excused_nodes
+from outlast._internal.results.history.history import FaultRecord, LogExcerpt, excused_nodes
 from outlast._internal.results.history.store import RECORDINGS
 
 SEEN_TIMEOUT_S: Final = 3.0
@@ -71,6 +74,7 @@ class ClusterSubject(Subject):
         self.permanent = PermanentFaults(cluster, drill, request.say)
         self.fault_late_s = 0.0
         self.feature_watch = FeatureWatch(prepared.route, self.watch)
+        self._stuck_hops: list[LogExcerpt] = []
         self._features: FeatureRecord | None = None
         self._feed = LiveFeed(
             folder,
@@ -145,6 +149,16 @@ class ClusterSubject(Subject):
     def load_ended(self, end_ns: int) -> None:
         self._feed.end(end_ns)
 
+    async def note_stuck_hop(self) -> StuckHop | None:
+        """Find where the clients' writes are stuck, and record that for the outage's cause. Call it before healing."""
+        began_ns = now_ns()
+        since_ns = min(self.load.last_acks().values(), default=began_ns)
+        hop = await probe_hops(self.cluster, since_ns, self.prepared.route)
+        if hop is None or min(self.load.last_acks().values(), default=0) > began_ns:
+            return None  # a hop that has recovered meanwhile was only slow
+        self._stuck_hops.append(hop_line(hop, began_ns))
+        return hop
+
     async def recover(
         self, faults: Sequence[FaultRecord], timeout_s: float | None
     ) -> tuple[float | None, str]:
@@ -195,6 +209,7 @@ class ClusterSubject(Subject):
             record,
             faults=await self._with_left_down(record.faults),
             observations=tuple(self.observer.observations),
+            waits=(*record.waits, *self._stuck_hops),
             routed=tuple(self.load.routed),
             lateness=replace(
                 lateness, lags=tuple(sorted(lateness.lags + record.stalls)), stalls=record.stalls

@@ -84,8 +84,8 @@ async def outlast_outage(
     faults: Sequence[FaultRecord],
     usual_s: float,
     watch: OverloadMonitor | None = None,
-) -> None:
-    """Keep the workload running until its writes are acknowledged again, or until the outage exceeds its limit.
+) -> bool:
+    """Keep the workload running until its writes are acknowledged again. Return False if the limit passed first.
 
     An acknowledgement counts only if it arrives at least ``STEP_DOWN_NS`` after the last fault was healed. Until
     then, a former primary that has not stepped down may still acknowledge writes. If no checker measures downtime,
@@ -100,9 +100,12 @@ async def outlast_outage(
     """
     healed = [fault.healed_ns for fault in faults if fault.healed_ns is not None]
     healed += [now_ns() for fault in faults if fault.permanent]
-    if healed:
-        clients = ClientRecovery(load, checkers, usual_s, watch)
-        await clients.wait(max(healed) + STEP_DOWN_NS, max(healed) if clients.restarts_limit else 0, faults)
+    if not healed:
+        return True
+    clients = ClientRecovery(load, checkers, usual_s, watch)
+    return await clients.wait(
+        max(healed) + STEP_DOWN_NS, max(healed) if clients.restarts_limit else 0, faults
+    )
 
 
 class _DrillDriver(RunDriver):
@@ -156,13 +159,15 @@ class _DrillDriver(RunDriver):
 
     async def _resumed(self) -> None:
         subject = self._subject
-        await outlast_outage(
+        has_resumed = await outlast_outage(
             subject.load,
             subject.prepared.checkers,
             self.records,
             subject.cluster.model.outage_s,
             subject.watch,
         )
+        if not has_resumed:
+            await subject.note_stuck_hop()
 
     async def _clients_recovered(self, fault: FaultRecord) -> bool:
         subject = self._subject
@@ -174,7 +179,9 @@ class _DrillDriver(RunDriver):
             is_requested=bool(self._drill.unaided),
         )
         has_recovered = await clients.before_healing(fault, self.records)
-        if has_recovered and clients.waits:
+        if not has_recovered:
+            await subject.note_stuck_hop()
+        elif clients.waits:
             await subject.feature_watch.observe_during(subject.cluster, fault, self.records)
         return has_recovered
 

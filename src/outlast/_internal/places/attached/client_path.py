@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable, Callable
 from typing import Final
 
 import psycopg
@@ -11,8 +12,11 @@ from outlast._internal.base.errors import HostError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.deployment.remote import ask
 from outlast._internal.lab.hosts.attached.transport import SSH
+from outlast._internal.lab.interfaces.hops import StuckHop
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.spec import AttachedSpec
+from outlast._internal.postgres.hops.layout import Hop
+from outlast._internal.postgres.hops.probes import waiting_commit
 from outlast._internal.postgres.servers.any_encoding import open_connection
 from outlast._internal.postgres.servers.remote_probe import LOOK_TIMEOUT_S, one_line
 from outlast._internal.postgres.servers.views import fetch_within
@@ -41,6 +45,35 @@ async def route_trouble(cluster: AttachedServers) -> str:
     except (psycopg.Error, OSError) as error:
         return f"the clients' entry point does not reach the primary: {one_line(error)}"
     return "the clients' entry point leads to a standby" if is_standby else ""
+
+
+async def stuck_on_path(
+    cluster: AttachedServers, entry_host: Callable[[], Awaitable[str | None]]
+) -> StuckHop | None:
+    """Return the stuck hop, as far as the primary, the entry point and the proxies' units show it.
+
+    Outlast does not log in from the user's hosts, so it cannot tell which of two running proxies fails.
+    """
+    if (primary := await cluster.primary()) is None:
+        return None
+    if waiting := await waiting_commit(cluster, primary):
+        return waiting
+    if not cluster.attached.hosts or not (trouble := await route_trouble(cluster)):
+        return None
+    holder = await entry_host()
+    for host in cluster.attached.hosts:
+        if host.name not in (holder, primary) or not str(host.via).startswith(SSH):
+            continue
+        on_path = ("haproxy", "pgpool", "pgbouncer") if host.name == holder else ("pgbouncer",)
+        units = {unit: program for program, unit in host.units.items() if unit and program in on_path}
+        records = await ask(cluster.attached.machine_access(host.name), _INACTIVE, units)
+        if stopped := [program for unit, program in units.items() if unit in records["inactive"]]:
+            return StuckHop(host.name, stopped[0], f"{Hop(host.name, stopped[0])} was not running.", "down")
+    if holder is None:
+        return None
+    return StuckHop(
+        holder, "", f"{holder} held the clients' address and {primary} was the primary, but {trouble}."
+    )
 
 
 async def unit_trouble(attached: AttachedSpec) -> str:

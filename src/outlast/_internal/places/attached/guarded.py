@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from outlast._internal.drill.faults.base import Fault
     from outlast._internal.drill.workloads.config import WorkerConfig
     from outlast._internal.lab.clusters.diagnosis import Diagnosis
+    from outlast._internal.lab.interfaces.hops import StuckHop
     from outlast._internal.lab.interfaces.remote import CollectedLogs
     from outlast._internal.places.attached.host_logs import HostLogs
 
@@ -82,6 +83,12 @@ class AttachedCluster(AttachedServers):
             0
         ]
         return await self.machines.holder_of(first.get("hostaddr") or first.get("host", ""))
+
+    async def stuck_hop(self, route: str = "") -> StuckHop | None:
+        """Return the hop between the clients and the primary at which writes are stuck, or None."""
+        from outlast._internal.places.attached.client_path import stuck_on_path
+
+        return await stuck_on_path(self, self.entry_host)
 
     async def awaits_operator(self, node: str) -> bool:
         return node in self.machines.left_down

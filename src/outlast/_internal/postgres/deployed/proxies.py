@@ -65,10 +65,20 @@ def _check_timeout_s(backend: HaproxyBackend) -> float:
 
 
 def pgbouncer_section(poolers: Sequence[PgbouncerConfig]) -> dict[str, JsonValue]:
-    """Return a cluster file's ``pgbouncer`` section with the longest ``server_login_retry``, or {} without poolers."""
+    """Return a cluster file's ``pgbouncer`` section, or {} without poolers.
+
+    It has the longest ``server_login_retry``, and the TCP timeouts on which all poolers agree.
+    """
     if not poolers:
         return {}
-    return {"server_login_retry": f"{max(pooler.login_retry_s for pooler in poolers):g}"}
+    section: dict[str, JsonValue] = {
+        "server_login_retry": f"{max(pooler.login_retry_s for pooler in poolers):g}"
+    }
+    for name in ("tcp_user_timeout", "tcp_keepidle", "tcp_keepintvl"):
+        value, *others = {pooler.value(name) for pooler in poolers}
+        if value.isdecimal() and not others:
+            section[name] = value
+    return section
 
 
 class DeployedHaproxyEditor(DeployedEditor, HaproxyEditor):

@@ -136,8 +136,12 @@ class _HopWalk:
 
     async def _try_entry(self) -> probes.LoginResult | None:
         """Log in once for each node, because a proxy may use them in turn, and return the worst result."""
-        logins = (probes.try_login(self.cluster, CLIENT_HOST, self.layout.dsn) for _ in self.cluster.spec.nodes)
-        return max(await asyncio.gather(*logins), key=lambda result: (result.is_read_only, bool(result.error)))
+        logins = (
+            probes.try_login(self.cluster, CLIENT_HOST, self.layout.dsn) for _ in self.cluster.spec.nodes
+        )
+        return max(
+            await asyncio.gather(*logins), key=lambda result: (result.is_read_only, bool(result.error))
+        )
 
     async def _try_link(self, link: _HopLink, dsn: str) -> probes.LoginResult | None:
         has_own_login = link.target.address.startswith("/") or link.target.user
@@ -162,7 +166,9 @@ class _HopWalk:
         mover = next((mover for mover in movers if mover.host == link.host), None)
         is_wrong_server = receiver and receiver.program == "postgres" and link.host != self.primary
         if mover and is_wrong_server:
-            return _blame(mover, "address-kept", f"{mover} held {address}, but {self.primary} was the primary.")
+            return _blame(
+                mover, "address-kept", f"{mover} held {address}, but {self.primary} was the primary."
+            )
         if receiver is None or is_wrong_server:
             return self._misrouted(link.sender)
         if link.host not in self.addresses:
@@ -170,7 +176,9 @@ class _HopWalk:
         if await process_ids(self.cluster, receiver.host, receiver.program):
             return None
         if mover and len(movers) > 1 and mover.program != receiver.program:
-            return _blame(mover, "address-kept", f"{mover} kept {address}, although {receiver} was not running.")
+            return _blame(
+                mover, "address-kept", f"{mover} kept {address}, although {receiver} was not running."
+            )
         return _blame(receiver, "down", f"{receiver} was not running.")
 
     async def _without_holder(self, address: str, movers: Sequence[Hop]) -> StuckHop:
@@ -201,7 +209,9 @@ class _HopWalk:
         if len(links) == 1 and links[0].host != self.primary and not links[0].target.is_local:
             for manager in self.layout.repointers.get(sender.program, ()):
                 if manager.host == self.primary:
-                    return _blame(manager, "not-repointed", f"{sentence} No script of {manager} repointed it.")
+                    return _blame(
+                        manager, "not-repointed", f"{sentence} No script of {manager} repointed it."
+                    )
         return _blame(sender, "misrouted", sentence)
 
 

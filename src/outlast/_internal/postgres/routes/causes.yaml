@@ -5,6 +5,7 @@ changes:
   proxy-kept-sessions: [shutdown_sessions]
   pooler-login-retry: [server_login_retry]
   proxy-slow-to-switch: [inter]
+  pooler-waits-on-old-primary: [tcp_user_timeout]
 
 rules:
   - &entry-point-lost
@@ -70,7 +71,7 @@ rules:
   - id: client-login-refused
     explains: [outage]
     facts: [slow-route]
-    cause: 'Although {outcome}, it refused the clients: {reason}.'
+    cause: 'Although {outcome}, the clients could not log in: {reason}.'
     when:
       - log: client
         at: second-half
@@ -112,6 +113,7 @@ rules:
       - {log: haproxy, at: end, match: '(^Server write|Server (?P<setting_haproxy_backend>\S+))/(?P<server>\S+) is UP'}
     unless:
       - &proxy-hit {log: fault, node: proxy, match: '.'}
+      - &broken-hop {log: hops, match: '^(address-|down|misrouted|not-repointed|fails postgres)'}
     quote:
       - &marked-down {log: haproxy, match: '(^Server write|Server (?P<setting_haproxy_backend>\S+))/(?P<node>\S+) is DOWN'}
     remedy: &check-sooner
@@ -147,6 +149,7 @@ rules:
     unless:
       - &marked-up {log: haproxy, match: '(^Server write|Server (?P<setting_haproxy_backend>\S+))/\S+ is UP'}
       - *proxy-hit
+      - *broken-hop
     remedy: *check-sooner
 
   - id: proxy-kept-sessions
@@ -178,6 +181,18 @@ rules:
         risk: A reload makes it reconnect, so check the new address first.
     permanent: true
 
+  - id: pooler-waits-on-old-primary
+    explains: [outage]
+    facts: [slow-route]
+    cause: '{hop}'
+    when:
+      - {log: hops, match: '^old-connections pgbouncer: (?P<hop>.*)'}
+    remedy:
+      - text: >-
+          Set tcp_user_timeout, tcp_keepidle and tcp_keepintvl in pgbouncer.ini on {host}. The clients' own TCP timeouts
+          cannot help, because PgBouncer still answers them.
+        risk: A network stall that lasts as long as the timeout then ends the sessions.
+
   - id: pooler-login-retry
     explains: [outage]
     facts: [slow-route]
@@ -187,6 +202,7 @@ rules:
       - {log: pgbouncer, at: second-half, match: 'server login has been failing|server_login_retry'}
     unless:
       - {log: processes, at: end, lasting: true, match: 'commit waits for a synchronous standby'}
+      - *broken-hop
     quote:
       - {log: pgbouncer, match: 'closing because: (connect failed|server conn crashed|login failed|connect timeout)'}
       - *marked-up
@@ -222,6 +238,7 @@ rules:
     unless:
       - {log: fault, at: second-half, match: '^(net_|host_)'}
       - {log: keepalived, at: second-half, match: 'Entering MASTER STATE'}
+      - *broken-hop
     quote:
       - {log: keepalived, match: 'Entering (MASTER|BACKUP) STATE'}
     remedy:
@@ -365,6 +382,8 @@ rules:
     when:
       - {log: fault, at: start, match: &stopped '^(process|service)_stop .*(process|service)=(?P<service>haproxy|pgbouncer|pgpool|keepalived|vip-manager)\b'}
       - {log: fault, at: second-half, timer: true, match: *stopped}
+    unless:
+      - {log: hops, match: '^address-kept'}
     quote: *unit-ended
     remedy:
       - text: >-
@@ -372,12 +391,72 @@ rules:
           but not systemctl stop.
         risk: Moving the clients disconnects them, and may take a switchover.
 
+  # The log `hops` has the hop at which probes found the writes stuck. See lab/interfaces/hops.py.
+  - &hop
+    id: hop-misrouted
+    explains: [outage]
+    facts: [slow-route, primary-stayed]
+    cause: '{hop}'
+    when:
+      - {log: hops, match: '^misrouted (?P<program>\S+): (?P<hop>.*)'}
+    remedy:
+      - text: Correct the addresses and ports in the file of {program} on {host}, so that it can reach each primary.
+        risk: A reload may disconnect its clients.
+
+  - <<: *hop
+    id: hop-not-repointed
+    when:
+      - {log: hops, match: '^not-repointed \S+: (?P<hop>.*)'}
+    remedy:
+      - text: Check that each promotion of {host} rewrites a file that the proxy reads, on the proxy's host, and reloads it.
+        risk: A reload may disconnect its clients.
+
+  - <<: *hop
+    id: hop-reaches-standby
+    facts: [primary-stayed]
+    when:
+      - {log: hops, match: '^reaches-standby haproxy: (?P<hop>.*)'}
+    remedy:
+      - text: >-
+          Give HAProxy's backend for writes on {host} a health check that only the primary passes, such as Patroni's
+          /primary. HAProxy uses all servers that pass in turn.
+        risk: The backend has no server while there is no primary.
+
+  - <<: *hop
+    id: hop-address-kept
+    when:
+      - {log: hops, match: '^address-kept keepalived: (?P<hop>.*)'}
+    remedy:
+      - text: >-
+          Give keepalived on {host} a track_script that fails while that host cannot serve the clients. If the script
+          has a weight, it must bring the priority below that of the other hosts.
+        risk: A false alarm of the script moves the address, which disconnects the clients.
+
+  - <<: *hop
+    id: hop-address-not-held
+    when:
+      - {log: hops, match: '^address-not-held (?P<program>keepalived|vip-manager): (?P<hop>.*)'}
+    remedy:
+      - text: Check that {program} on {host} has the same virtual address as on the other hosts, and that its checks pass.
+        risk: none
+
+  - <<: *hop
+    id: hop-down
+    when:
+      - {log: hops, match: '^down (?P<program>\S+): (?P<hop>.*)'}
+    remedy:
+      - text: Make sure that {program} on {host} is enabled and is restarted, or that the clients can go around it.
+        risk: none
+    fallback: true
+
   - id: clients-without-timeouts
     explains: [outage]
     facts: [clients-hung]
     cause: Clients kept waiting for a response from {node}, although {outcome}.
     when:
       - {log: fault, node: subject, at: second-half, match: '^(host_|net_|process_pause|power_loss)'}
+    unless:
+      - *broken-hop
     remedy:
       - text: Make clients give up sooner, with a short tcp_user_timeout, TCP keepalives and a query timeout.
         risk: A commit that times out may still have succeeded, so a blind retry can apply it twice.

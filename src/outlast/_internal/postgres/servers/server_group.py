@@ -17,11 +17,14 @@ from outlast._internal.lab.interfaces import maintenance
 from outlast._internal.lab.interfaces.base import Cluster, NodeView, Role
 from outlast._internal.lab.interfaces.credentials import Credentials
 from outlast._internal.lab.interfaces.features import ClientEntry
+from outlast._internal.lab.interfaces.hops import StuckHop
 from outlast._internal.lab.interfaces.kept_probes import probe
 from outlast._internal.lab.interfaces.probes import leadership_trouble
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.postgres.features.entries import published_ports
 from outlast._internal.postgres.features.servers import FeaturedServers
+from outlast._internal.postgres.hops.layout import layout_of_lab
+from outlast._internal.postgres.hops.walk import find_stuck_hop
 from outlast._internal.postgres.servers import process_watch, server, views
 from outlast._internal.postgres.servers.seed import SUPERUSER
 from outlast._internal.postgres.servers.settings import POSTGRES_PORT
@@ -81,6 +84,11 @@ class ServerGroup(FeaturedServers):
     def client_entries(self) -> Mapping[str, ClientEntry]:
         """Return the read port of each kind of proxy."""
         return published_ports(cast("Cluster", self))
+
+    async def stuck_hop(self, route: str = "") -> StuckHop | None:
+        """Return the hop between the clients and the primary at which writes are stuck, or None."""
+        cluster = cast("Cluster", self)
+        return await find_stuck_hop(cluster, layout_of_lab(cluster, route))
 
     async def connect(
         self,

@@ -29,16 +29,19 @@ from outlast._internal.lab.hosts.base import Completed, Lab
 from outlast._internal.lab.interfaces import credentials
 from outlast._internal.lab.interfaces.base import ClusterView, NodeView, OutageModel, Role, RouteView
 from outlast._internal.lab.interfaces.features import ClientEntry
+from outlast._internal.lab.interfaces.hops import StuckHop
 from outlast._internal.lab.interfaces.wait import accepted, wait_for, wait_until_ready
 from outlast._internal.places.as_written.guest.journal import FAILED, UNSUPPORTED
 from outlast._internal.places.as_written.production.named_features import NamedFeatures
 from outlast._internal.places.as_written.running import archiver, faults, rejoin, returning_services
 from outlast._internal.places.as_written.running.control import HostControl
 from outlast._internal.places.as_written.running.entries import probed_entries
+from outlast._internal.places.as_written.running.hop_layout import current_layout
 from outlast._internal.places.as_written.running.runbook import LabRunbook
 from outlast._internal.places.as_written.sandbox import hosts
 from outlast._internal.places.as_written.section import ROUTE
 from outlast._internal.postgres.features.servers import FeaturedServers
+from outlast._internal.postgres.hops.walk import find_stuck_hop
 from outlast._internal.postgres.servers import views
 from outlast._internal.postgres.servers.any_encoding import open_connection
 from outlast._internal.postgres.servers.commits import ROLE_COMMIT
@@ -299,6 +302,13 @@ class StackCluster(HostControl, FeaturedServers):
                 await wait_for(uncopied, copies["wait_s"], "Patroni to copy its logical slots")
                 await wait_until_ready(self, copies["wait_s"])
         return copies["slots"]
+
+    async def stuck_hop(self, route: str = "") -> StuckHop | None:
+        """Return the hop between the clients and the primary at which writes are stuck, or None."""
+        layout = await asyncio.to_thread(
+            current_layout, self.spec, self.routes()[0].dsn, self.path_on_this_machine
+        )
+        return await find_stuck_hop(self, layout)
 
     def confine(self, config: WorkerConfig) -> WorkerConfig:
         """Return a worker's settings, adapted to this cluster.

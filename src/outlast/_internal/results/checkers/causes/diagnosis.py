@@ -20,7 +20,13 @@ from outlast._internal.results.checkers.causes.cause import NOT_IDENTIFIED, Caus
 from outlast._internal.results.checkers.causes.evidence import StandbyReason
 from outlast._internal.results.checkers.causes.rule_parts import StandbyRule
 from outlast._internal.results.checkers.causes.rules import CauseRule, LinePattern
-from outlast._internal.results.checkers.causes.search import FINDING_LOG, TRAIL_NS, LogSearch, quoted_lines
+from outlast._internal.results.checkers.causes.search import (
+    FINDING_LOG,
+    HOP_LOG,
+    TRAIL_NS,
+    LogSearch,
+    quoted_lines,
+)
 from outlast._internal.results.checkers.causes.settings import (
     has_settings,
     moves_of,
@@ -46,6 +52,7 @@ from outlast._internal.results.history.programs import PROGRAM_CAUSES
 _ROUNDING_NS: Final = NS_PER_S // 1000
 _SEVERE: Final = re.compile(r"\b(?:ERROR|FATAL|PANIC|CRITICAL|WARN(?:ING)?)\b")
 _ROUTINE: Final = re.compile(r"in a read-only transaction|Loop time exceeded|request stats")
+_STUCK_HOP: Final = LinePattern(HOP_LOG, re.compile(r": (?P<hop>.*)"))
 _NO_ELIGIBLE_STANDBY: Final = "no-eligible-standby"
 """The ID of the cause if no rule matches, but each standby has a known reason for not being promoted."""
 _OVERLOAD: Final = Cause(
@@ -125,11 +132,11 @@ class Diagnostician:
             for search in searches:
                 applies = self._applies(rule, search.symptom) and fits_reasons(rule.standbys, reasons)
                 if applies and (cause := self._proved(rule, search, finding, history)):
-                    return with_reasons(cause, reasons, self.standby_rules)
+                    return with_reasons(_with_stuck_hop(cause, search), reasons, self.standby_rules)
         cause = Cause()
         if searches:
             logged_ns = {step: searches[0].moment_ns(pattern) for step, pattern in self.steps.items()}
-            cause = _failover_progress(symptoms[0], history, logged_ns)
+            cause = _with_stuck_hop(_failover_progress(symptoms[0], history, logged_ns), searches[0])
             if cause.step in ("election", "promotion") and are_known(reasons):
                 sentence = f"No standby could take over from {symptoms[0].node}; {symptoms[0].outcome}."
                 return with_reasons(Cause(_NO_ELIGIBLE_STANDBY, sentence), reasons, self.standby_rules)
@@ -175,6 +182,19 @@ class Diagnostician:
         )
 
 
+def _with_stuck_hop(cause: Cause, search: LogSearch) -> Cause:
+    """Add the hop at which probes found the writes stuck, if the outage went on although there was a primary."""
+    symptom = search.symptom
+    if symptom.kind != "outage" or symptom.facts.isdisjoint({"slow-route", "primary-stayed"}):
+        return cause
+    if (matched := search.matched([_STUCK_HOP], ())) is None:
+        return cause
+    sentence = matched[1]["hop"]
+    if cause.rule is None and cause.step in ("routing", "none"):
+        return Cause("stuck-hop", sentence)
+    return cause if sentence in cause.sentence else replace(cause, sentence=f"{cause.sentence} {sentence}")
+
+
 def _allowed_wait_s(finding: Finding, symptom: Symptom, history: History) -> float:
     """Return how long a delay, such as a configured timeout, must last to make the check fail.
 
@@ -201,6 +221,8 @@ def _notable(history: History, symptoms: Sequence[Symptom]) -> Iterator[LogExcer
     for line in sorted(history.said, key=lambda line: line.at_ns):
         text = re.sub(r"\d+", "", line.text)
         is_in_time = any(symptom.start_ns - TRAIL_NS <= line.at_ns <= symptom.end_ns for symptom in symptoms)
+        if line.log == HOP_LOG:
+            continue
         if is_in_time and text not in known and _SEVERE.search(text) and not _ROUTINE.search(text):
             known.add(text)
             yield line

@@ -15,8 +15,8 @@ class LinePattern:
     Attributes:
         log: The name of a log. Outlast's own logs include ``fault`` (a fault's name, parameters and
             ``ending``, on each target), ``client`` (the errors of operations, and of new connections if the finding is
-            about them), ``processes`` (what PostgreSQL's processes are waiting for) and ``finding`` (the
-            finding's summary).
+            about them), ``processes`` (what PostgreSQL's processes are waiting for), ``hops`` (where probes found
+            the writes stuck) and ``finding`` (the finding's summary).
         match: The regular expression to search for in each line. The rule's message templates can use its named
             groups. A group named ``node`` must match the name of the subject node (defined under ``node`` below),
             possibly with underscores in place of punctuation. A group named ``setting_NAME`` must match the value
