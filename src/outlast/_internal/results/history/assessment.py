@@ -150,6 +150,8 @@ class TestedFailure:
         accepted_kinds: The scenario's findings that are tolerated only because of ``--accept``.
         remaining_risk: Why the scenario's downtime does not fail the assessment although it missed the limit, or
             "".
+        guesses: What the lab supplied in place of something that the files do not show, if this result depends on
+            it. Each is a clause that starts with "the lab".
     """
 
     # Keep pytest from collecting this class, whose name starts with "Test".
@@ -175,6 +177,7 @@ class TestedFailure:
     accepted_kinds: tuple[FindingKind, ...] = ()
     remaining_risk: str = ""
     downtime_accepted: bool = False
+    guesses: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
