@@ -13,6 +13,7 @@ from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.objectives import is_within_rpo
 from outlast._internal.assess.outcome import DATA_KINDS, RunOutcome
 from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.assess.settling import confirmed_by, corrections_of
 from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.lab.interfaces.assessment import ObservedSymptom, Remedy
 from outlast._internal.lab.interfaces.registry import system
@@ -23,6 +24,7 @@ from outlast._internal.results.history.assessment import (
     RecoveryObjectives,
     TimelineEvent,
 )
+from outlast._internal.results.history.review import ReviewItem
 
 Settings = Mapping[str, object]
 
@@ -150,6 +152,7 @@ class FailureCase:
         self.remedied = remedied
         self._trials: dict[tuple[str, ...], Trial | str] = {}
         self._remedies: dict[FindingKind, Sequence[Remedy]] = {}
+        self.review: Sequence[ReviewItem] = ()
         self.fix: _CombinedFix | None = None
         # The next three attributes belong to the whole assessment, so only its first FailureCase uses them. They
         # hold the corrections from the configuration review, the precautionary settings to add to any fix, and the
@@ -172,12 +175,17 @@ class FailureCase:
 
     @property
     def is_accepted_by_name(self) -> bool:
-        return self.selection.accepts(self.experiment.drill.name)
+        return self._is_accepted_with("")
 
     @property
     def is_downtime_accepted(self) -> bool:
         """Whether the user accepts this failure's downtime, and nothing else that it shows."""
-        return self.selection.accepts(self.experiment.drill.name, DOWNTIME_SUFFIX)
+        return self._is_accepted_with(DOWNTIME_SUFFIX)
+
+    def _is_accepted_with(self, suffix: str) -> bool:
+        """Accepting a failure also accepts its repeats on other hosts."""
+        names = filter(None, [self.experiment.drill.name, self.experiment.failure.repeats])
+        return any(self.selection.accepts(name, suffix) for name in names)
 
     @property
     def is_settled(self) -> bool:
@@ -353,8 +361,15 @@ class Confirmed:
             is_untestable=not place.tries_fixes,
         )
 
+    @property
+    def predictions(self) -> list[ReviewItem]:
+        """The items of the review that predicted this finding."""
+        return confirmed_by(
+            self.case.first.showing(self.kind)[0], self.kind, self.case.experiment, self.case.review
+        )
+
     def candidates(self) -> Sequence[Remedy]:
-        """Return the system's candidate remedies for this finding, the smallest change first.
+        """Return the correction of the warnings that predicted this finding, then the system's remedies by size.
 
         There are none if the simulation proposed the failure, the user accepts it, the downtime is unavoidable, or
         the assessment tests the user's client program.
@@ -364,7 +379,9 @@ class Confirmed:
         """
         if self.case.suspicion or self._is_covered_by_accept or self.is_risk or self.intended_wait:
             return ()
-        return () if self.case.experiment.program else self.case.remedies_for(self.symptom)
+        if self.case.experiment.program:
+            return ()
+        return (*corrections_of(self.predictions), *self.case.remedies_for(self.symptom))
 
     def remedy(self) -> tuple[Remedy, Attempt] | None:
         """Return the remedy to report for this finding, with its test result, or None if there is no viable remedy.
@@ -482,7 +499,7 @@ def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
         causes = frozenset(finding.worst.found[finding.kind].rules if is_loss else ())
         risk = finding.case.experiment.failure.unavoidable if finding.is_risk else ""
         standing = (finding.is_accepted, finding.is_accepted_by_name, risk, finding.case.suspicion is None)
-        key = (finding.kind, standing, finding.by_design, causes, cure)
+        key = (finding.kind, standing, finding.by_design, causes, cure, tuple(finding.predictions))
         groups.setdefault(key, []).append((rank, finding))
     members = [
         [finding for _, finding in sorted(group, key=lambda ranked: ranked[0])] for group in groups.values()

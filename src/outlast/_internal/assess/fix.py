@@ -77,6 +77,7 @@ class FixRound:
             else:
                 self.cases[name] = FailureCase(trial.experiment, lead.objectives, remedied, None, selection)
                 self.cases[name].first = trial
+                self.cases[name].review = lead.review
 
     @property
     def is_complete(self) -> bool:

@@ -19,6 +19,7 @@ from outlast._internal.assess.cases import (
 )
 from outlast._internal.assess.fix import FixRound, cannot_start, failing, listed, rounds_of
 from outlast._internal.assess.outcome import RunOutcome
+from outlast._internal.assess.settling import predicted_advice, predicted_cause
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.wording import joined, sentence
 from outlast._internal.results.history.assessment import (
@@ -87,6 +88,8 @@ def _confirmed(
         sighting = replace(sighting, summary=summary, cause=sentence(reason[0].upper() + reason[1:]))
     elif lead.kind is FindingKind.SLOW_RECOVERY and not lead.is_risk and _was_cut_short(lead.case, worst):
         sighting = replace(sighting, cause=f"{sentence(_CUT_SHORT)} {sighting.cause}".rstrip())
+    if predicted := predicted_cause(lead.predictions):
+        sighting = replace(sighting, cause=f"{predicted} {sighting.cause}".rstrip())
     if all(run.on_reused_lab for run in trial.showing(lead.kind)):
         sighting = replace(sighting, cause=f"{sighting.cause} {_ONLY_ON_REUSED_LAB}".lstrip())
     return AssessedFinding(
@@ -157,7 +160,8 @@ def _no_remedy(finding: Confirmed, advice: ReportAdvice) -> str:
         attempt = finding.attempt(remedy.settings)
         if attempt.proof is Proof.FAILED:
             tried.append(f"With {settings_text(_public(remedy.settings))}: {attempt.result}.")
-    return " ".join(filter(None, [*tried, advice.without_remedy(finding)])) or NO_KNOWN_SETTING
+    correction = predicted_advice(finding.predictions) or advice.without_remedy(finding)
+    return " ".join(filter(None, [*tried, correction])) or NO_KNOWN_SETTING
 
 
 def _suspected(kind: FindingKind, cases: Sequence[FailureCase], seed: int) -> AssessedFinding:

@@ -26,6 +26,7 @@ from outlast._internal.assess.place import (
 )
 from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.schedule import wishes
+from outlast._internal.assess.settling import settled_review
 from outlast._internal.assess.verdict import judge
 from outlast._internal.base.clock import timestamp
 from outlast._internal.base.config import ClusterSpec, load_cluster
@@ -57,6 +58,8 @@ class AssessmentState:
             FailureCase(experiment, request.objectives, self._remedied, selection=plan.selection)
             for experiment in plan.experiments
         ]
+        for case in self.cases:
+            case.review = plan.review
         self.proposals = suspects.Proposals(not_tested=_before_simulation(plan))
         self.stop: PlaceUnusableError | None = None
         self._started = timestamp()
@@ -111,13 +114,15 @@ class AssessmentState:
         verdict = judge(plan, cases, cut_short=self._cut_short(ended))
         fixed, findings = self.fixed, result.findings_of(cases, request.seed)
         recommendation = self._recommendation(fixed)
+        coverage = coverage_of(plan, listed(cases))
+        tests = [(case.experiment, run) for case in listed(cases) for run in case.first.outcomes]
         assessment = Assessment(
             verdict=verdict.value,
             selected_verdict=verdict.selected,
             reasons=verdict.reasons,
-            coverage=coverage_of(plan, listed(cases)),
+            coverage=coverage,
             coverage_with_fix=coverage_of(plan, fixed) if recommendation and fixed else (),
-            review=plan.review,
+            review=settled_review(plan.review, tests, coverage),
             tested_with_fix=result.tested_of(fixed) if recommendation else (),
             cluster=plan.described_cluster(),
             store=str(plan.place.store),

@@ -35,6 +35,7 @@ from outlast._internal.lab.clusters.lifecycle import check_spec
 from outlast._internal.lab.hosts.state import new_run_folder
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.results.history.assessment_store import FILE
+from outlast._internal.results.history.review import ReviewItem
 from outlast._internal.translate.assessed_cluster import AssessedCluster
 
 
@@ -93,7 +94,7 @@ class Planner:
         self._check_names(place.failures(spec))
         if arguments.executor == LOCAL:
             before_ns = now_ns()
-            start = await self._forecast_start(spec)
+            start = await self._forecast_start(spec, request.review)
             started_ns += now_ns() - before_ns  # downloads do not count towards the budget
             request = replace(request, start=start)
             executor = local_labs(spec, arguments.jobs)
@@ -104,10 +105,14 @@ class Planner:
             place.executor_for = await self._opened.enter_async_context(executor)
         return plan_of(replace(request, started_ns=started_ns))
 
-    async def _forecast_start(self, spec: ClusterSpec) -> StartForecast:
+    async def _forecast_start(
+        self, spec: ClusterSpec, review: tuple[ReviewItem, ...] | None
+    ) -> StartForecast:
         arguments = self._arguments
         try:
-            return await forecast_start(spec, self._listener.progress, dry_run=arguments.dry_run)
+            return await forecast_start(
+                spec, self._listener.progress, dry_run=arguments.dry_run, review=review
+            )
         except (ConfigError, UnavailableError) as error:
             # If only the files can be at fault, another kind of lab would hide their mistake.
             may_be_the_lab = isinstance(error, UnavailableError) or bool(decisive_summary(spec.differences))

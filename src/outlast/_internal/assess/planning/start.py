@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Final
 
 from outlast._internal.assess.patch_writer import CORRECTIONS
@@ -13,6 +13,7 @@ from outlast._internal.lab.clusters.lifecycle import provide_programs
 from outlast._internal.lab.clusters.lookup import lab_folder
 from outlast._internal.lab.interfaces.builds import build_folders
 from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.review import ReviewItem
 
 _CHECK_S: Final = 7.0
 """How long a run's check may take. What it misses, the first lab finds."""
@@ -20,9 +21,13 @@ _DRY_RUN_CHECK_S: Final = 25.0
 
 
 async def forecast_start(
-    spec: ClusterSpec, progress: Callable[[str], None], *, dry_run: bool
+    spec: ClusterSpec,
+    progress: Callable[[str], None],
+    *,
+    dry_run: bool,
+    review: Sequence[ReviewItem] | None = None,
 ) -> StartForecast:
-    """Provide a cluster's programs, and let them check it.
+    """Provide a cluster's programs, and let them check it. Pass ``review`` if the files have been reviewed.
 
     Raises:
         ConfigError, UnavailableError: The cluster is sure not to start, even with the review's corrections.
@@ -34,15 +39,19 @@ async def forecast_start(
         forecast = StartForecast(differences=prepared.differences)
         await system(spec.system).check_startable(spec, timeout_s)
     except ConfigError as error:
-        if not await _starts_once_corrected(spec, timeout_s):
+        if not await _starts_once_corrected(spec, review, timeout_s):
             raise
         return StartForecast(differences=forecast.differences, error=error.message)
     return forecast
 
 
-async def _starts_once_corrected(spec: ClusterSpec, timeout_s: float) -> bool:
+async def _starts_once_corrected(
+    spec: ClusterSpec, review: Sequence[ReviewItem] | None, timeout_s: float
+) -> bool:
     kind = system(spec.system)
-    if not any(item.severity == "error" for item in kind.review_files(spec) or ()):
+    if review is None:
+        review = kind.review_files(spec) or ()
+    if not any(item.severity == "error" for item in review):
         return False
     try:
         corrected = kind.remedied_spec(spec, CORRECTIONS)
