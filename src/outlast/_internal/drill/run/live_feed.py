@@ -72,6 +72,7 @@ class LiveFeed:
     outage_s: float | None = None
     _outage: OutageMeter | None = None
     _measured_ns: int = 0
+    _measured_acks: int = 0
     _samples: SampleWriter | None = None
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
@@ -130,7 +131,7 @@ class LiveFeed:
         )
         self._last = (now, ok)
         is_loading = bool(self.start_ns) and not self.end_ns
-        outage_s = self._measure_outage(now)
+        outage_s = self._measure_outage(now, ok)
         return Live(
             run=self.folder.name,
             lab=self.lab,
@@ -153,7 +154,7 @@ class LiveFeed:
             p99_ms=p99_ms,
         )
 
-    def _measure_outage(self, now: int) -> float:
+    def _measure_outage(self, now: int, acks: int) -> float:
         """Update the longest outage so far, and return the length of the current outage in seconds."""
         if self._outage is None:
             return 0.0
@@ -161,8 +162,9 @@ class LiveFeed:
         pause_ns = _UNWATCHED_PAUSE_NS if SAVES_CPU.get() and not self.end_ns else 0
         if self.phase in ("load", "recovering") and self._measured_ns + pause_ns < until_ns:
             with contextlib.suppress(OSError, HistoryError, ValueError, IndexError):
-                self._outage.advance(until_ns)
-                self._measured_ns = until_ns
+                if acks != self._measured_acks or not self._outage.is_waiting:
+                    self._outage.advance(until_ns)
+                self._measured_ns, self._measured_acks = until_ns, acks
         first_fault_ns = min((record.started_ns for record in tuple(self._faults)), default=0)
         self._worst_s = self._outage.longest_s(self._measured_ns, first_fault_ns)
         return 0.0 if self.end_ns else self._outage.current_s(self._measured_ns)

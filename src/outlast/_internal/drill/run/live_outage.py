@@ -125,6 +125,11 @@ class OutageMeter:
                 access = Access.WRITES if self._has_writes else Access.READS
                 self._advance(number, Outage(REQUESTS), Requests(access=access), clients, now_ns)
 
+    @property
+    def is_waiting(self) -> bool:
+        """Whether every measured client is in an outage. Only an acknowledgement can then change the result."""
+        return bool(self._meters) and all(meter.waiting_ns for meter in self._meters.values())
+
     def current_s(self, now_ns: int) -> float:
         """Return how long clients have been waiting for an acknowledgement."""
         since = [meter.waiting_ns for meter in self._meters.values() if meter.waiting_ns]

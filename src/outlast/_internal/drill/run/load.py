@@ -19,7 +19,6 @@ from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config import WorkloadSpec
 from outlast._internal.base.errors import ClusterError, HarnessError, HostError
 from outlast._internal.base.files import last_lines
-from outlast._internal.base.polling import SAVES_CPU
 from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.drill.workloads.base import Companion, LoadContext, Workload
@@ -258,10 +257,8 @@ class Load:
         is_plain = workload.worker_module == Workload.worker_module and not any(
             config.argv for config in configs
         )
-        # Preloading helps only if several workers use the modules. An assessment (which sets SAVES_CPU) counts too,
-        # because its next drill may reuse this lab and start more workers.
-        has_successors = len(configs) > 1 or SAVES_CPU.get()
-        if has_successors and is_plain and workload.worker_imports and isinstance(host, NetnsHost):
+        # Even a single worker starts faster as a fork, because the host's agent already has the standard library.
+        if is_plain and workload.worker_imports and isinstance(host, NetnsHost):
             await host.preload([workload.worker_module, *workload.worker_imports])
             forks = True
         for config in configs:

@@ -9,6 +9,7 @@ from typing import Final, Protocol, runtime_checkable
 
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.errors import OutlastError
+from outlast._internal.base.polling import until_tick_s
 from outlast._internal.drill.run.log_excerpts import LineGroups
 from outlast._internal.lab.hosts.base import Host, ProcessInfo
 from outlast._internal.lab.interfaces.base import Cluster
@@ -75,7 +76,7 @@ class ProcessWatch:
     async def _watch(self, cluster: ShowsWaits, host: Host) -> None:
         before: Mapping[tuple[int, str], str] = {}
         while True:
-            await asyncio.sleep(EVERY_S)
+            await asyncio.sleep(EVERY_S / 2 + until_tick_s(EVERY_S / 2))
             now: Mapping[tuple[int, str], str] = {}
             with contextlib.suppress(OutlastError, OSError, TimeoutError):  # the host is off or frozen
                 async with asyncio.timeout(TIMEOUT_S):

@@ -15,7 +15,7 @@ from typing import Final, Protocol, runtime_checkable
 
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.errors import ClusterError, HarnessError, HostError, OutlastError
-from outlast._internal.base.polling import poll_interval_s
+from outlast._internal.base.polling import poll_interval_s, until_tick_s
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.lab.interfaces.base import (
@@ -42,6 +42,8 @@ LOOK_SHARE: Final = 4.0
 """The minimum pause after a probe, as a multiple of the probe's duration. It limits the load from slow probes."""
 MEMBERS_EVERY_S: Final = 0.5
 OBSERVATIONS_MAX: Final = 1_000_000
+_EARLY_SHARE: Final = 0.95
+"""The share of ``keep_s`` after which a sample is stored. Probes start on ticks, but their durations vary."""
 _STORE_TIMEOUT_S: Final = 20.0
 _NO_ANSWER: Final = (OSError, ClusterError, HostError)
 """What a probe of the consensus store raises if a fault hits the store, or the host on which the probe runs."""
@@ -126,7 +128,7 @@ class Observer:
         )
         if changed:
             self._changed_ns = seen.at_ns
-        if changed or (last is not None and seen.at_ns - last.at_ns >= self._keep_ns):
+        if changed or (last is not None and seen.at_ns - last.at_ns >= self._keep_ns * _EARLY_SHARE):
             if len(self.observations) < OBSERVATIONS_MAX:
                 self.observations.append(seen)
             self._last[key] = seen
@@ -156,7 +158,7 @@ class Observer:
                 observation has changed recently, or if ``keep_s`` is shorter than ``CALM_SAMPLE_S``.
         """
         pause_s = self._calm_pause_s() if may_slow_down else poll_interval_s(SAMPLE_S)
-        await sleep_between_probes(max(pause_s, self._pause_s_min))
+        await sleep_between_probes(max(until_tick_s(pause_s), self._pause_s_min))
 
     def _calm_pause_s(self) -> float:
         is_calm = self._keep_ns >= CALM_SAMPLE_S * NS_PER_S and now_ns() - self._changed_ns > CALM_AFTER_NS
@@ -204,7 +206,7 @@ class Observer:
                     self.note(NodeObservation(now_ns(), holder, "dcs", "primary", 0, 0, "held"))
                 last = holder
             await sleep_between_probes(
-                max(self._calm_pause_s(), LOOK_SHARE * seconds_between(start, now_ns()))
+                max(until_tick_s(self._calm_pause_s()), LOOK_SHARE * seconds_between(start, now_ns()))
             )
 
     async def _watch_balancer(self, cluster: DetachesNodes) -> None:

@@ -103,11 +103,11 @@ def _held(census: Census) -> set[str]:
         if not entry.name.isdecimal():
             continue
         pid = int(entry.name)
-        spaces = {_namespace(entry.name, kind) for kind in _KINDS} & census.namespaces
         try:
             ticks = process_start_ticks(pid)
             if (pid, ticks) in census.others:
                 continue
+            spaces = {_namespace(entry.name, kind) for kind in _KINDS} & census.namespaces
             if spaces and not _is_zombie(pid) and ticks <= census.taken_ticks:
                 held |= {space for space in spaces if space is not None}
         except ProcessLookupError:
@@ -152,7 +152,7 @@ def _descendants(root: int) -> set[int]:
 
 def _namespace(pid: str, kind: str) -> str | None:
     try:
-        return str(Path(f"/proc/{pid}/ns/{kind}").readlink())
+        return os.readlink(f"/proc/{pid}/ns/{kind}")  # noqa: PTH115 - pathlib would take three times as long
     except OSError:
         return None
 

@@ -45,7 +45,7 @@ from outlast._internal.results.history.recorder import Recorder
 TICK_NS: Final = 10_000_000
 """The minimum interval between checks of the deadlines, and so the resolution of timeouts and pauses."""
 
-SLEEP_MAX_NS: Final = 50_000_000
+SLEEP_MAX_NS: Final = 100_000_000
 """The longest time that the loop sleeps.
 
 A signal does not end the sleep, because Python resumes it after the handler has run. This limit therefore bounds
@@ -113,6 +113,7 @@ class SqlWorker:
         self._tick_ns = 0  # the deadlines are not checked again before this
         self._due_count = 0
         self._is_behind = False  # Whether an operation is due and no client was free to send it.
+        self._is_cut_off = False  # Whether, in addition, no client had an operation in flight.
 
     def _calls(self, workload: Workload, index: int) -> Iterator[Invocation]:
         process = self._config.first_process + index
@@ -365,15 +366,18 @@ class SqlWorker:
         """Send the operations that are due, and return when to call this again if no client becomes idle first."""
         late_max_ns = int(self._config.late_max_s * NS_PER_S)
         while (due_ns := start_ns + self._due_ns(rate_per_s)) <= now:
-            if self._idle:
+            is_late = now - due_ns > late_max_ns
+            if self._idle and not (is_late and self._is_cut_off):
                 self._send_waiting(self._idle.popleft(), due_ns if self._is_behind else NEVER)
-            elif now - due_ns > late_max_ns:
+            elif is_late:
                 self._record_not_sent(due_ns)
             else:
                 self._is_behind = True
-                return max(due_ns + late_max_ns + 1, now + TICK_NS)
+                self._is_cut_off = all(client.state is not _BUSY for client in self._clients)
+                # Unsent operations are recorded at their due times, so an outage needs few wake-ups.
+                return max(due_ns + late_max_ns + 1, now + (SLEEP_MAX_NS if self._is_cut_off else TICK_NS))
             self._due_count += 1
-        self._is_behind = False
+        self._is_behind = self._is_cut_off = False
         return due_ns
 
     def _send_waiting(self, client: SqlClient, due_ns: int) -> None:

@@ -50,7 +50,9 @@ REPLAY_PAUSED: Final = "CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paus
 IS_STANDBY: Final = "SELECT pg_is_in_recovery()"
 IS_PRIMARY: Final = "SELECT NOT pg_is_in_recovery()"
 
-_SERVER: Final = f"SELECT pg_is_in_recovery(), {TIMELINE}, ({LSN})::text"
+_SERVER: Final = (
+    f"SELECT pg_is_in_recovery(), {TIMELINE}, ({LSN})::text, current_setting('synchronous_standby_names')"
+)
 
 HELD_LSN: Final = """
 CASE WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(), '0/0')
@@ -100,11 +102,13 @@ class ServerView:
         timeline: The current timeline, or 0 if the server denies access to it.
         lsn: The WAL position in bytes that a primary has written or a standby has replayed, or 0 if the server
             denies access to it.
+        standby_names: The value of synchronous_standby_names.
     """
 
     in_recovery: bool
     timeline: int
     lsn: int
+    standby_names: str = ""
 
     @property
     def has_position(self) -> bool:
@@ -200,12 +204,13 @@ async def _rows(connection: Connection, query: str) -> list[tuple[Any, ...]]:
 
 async def server_view(connection: Connection) -> ServerView:
     """Return the server's recovery state, timeline and LSN. Raises psycopg.Error."""
-    ((in_recovery, timeline, lsn),) = await allowed_rows(connection, _SERVER)
+    ((in_recovery, timeline, lsn, standby_names),) = await allowed_rows(connection, _SERVER)
     refused = known_refused(connection)
     return ServerView(
         in_recovery,
         0 if TIMELINES in refused else timeline or 0,
         0 if refused & POSITIONS else parse_lsn(lsn),
+        standby_names,
     )
 
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 import contextlib
 import faulthandler
 import mmap
+import os
 import signal
 import struct
 import threading
@@ -80,7 +81,12 @@ class Heartbeat:
 
 def read_heartbeats(ops_folder: Path) -> dict[str, int]:
     """Return the value of each loop's heartbeat, by the loop's name."""
-    return {path.stem: _VALUE.unpack(path.read_bytes())[0] for path in sorted(ops_folder.glob(f"*{_SUFFIX}"))}
+    values = {}
+    with contextlib.suppress(FileNotFoundError):
+        for name in sorted(os.listdir(ops_folder)):  # noqa: PTH208 - Path.glob would triple the time of a poll
+            if name.endswith(_SUFFIX):
+                values[name.removesuffix(_SUFFIX)] = _VALUE.unpack((ops_folder / name).read_bytes())[0]
+    return values
 
 
 def handle_signals(ops_folder: str, name: str, stop: Callable[[], None]) -> None:

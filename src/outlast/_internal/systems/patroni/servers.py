@@ -36,6 +36,7 @@ from outlast._internal.systems.patroni.rest import PatroniApi
 from outlast._internal.systems.patroni.sites import Site, site_of, sites
 
 PROCESS: Final = "patroni"
+LAUNCHER: Final = "outlast._internal.systems.patroni.launcher"
 WATCHDOG: Final = "watchdog"
 MEMBER_FILE: Final = "patroni.yml"
 """A member's local configuration file. It is written as JSON, which is valid YAML."""
@@ -202,7 +203,7 @@ class PatroniServers(OperableServers):
         await host.spawn(
             Program(
                 PROCESS,
-                [str(own or "patroni.__main__:main"), str(host.folder / MEMBER_FILE)],
+                [str(own or f"{LAUNCHER}:main"), str(host.folder / MEMBER_FILE)],
                 "log/patroni.log",
                 uid=POSTGRES_UID,
                 module=own is None,

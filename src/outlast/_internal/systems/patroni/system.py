@@ -44,6 +44,7 @@ from outlast._internal.systems.patroni import settings
 from outlast._internal.systems.patroni.cluster import PatroniCluster
 from outlast._internal.systems.patroni.features import features_used, require
 from outlast._internal.systems.patroni.section import PATRONI
+from outlast._internal.systems.patroni.servers import LAUNCHER
 from outlast._internal.systems.patroni.sites import illegal_sites, site_of, sites
 from outlast._internal.systems.patroni.standby_cluster import TwoSiteCluster
 from outlast._internal.systems.patroni.tuning import KNOB
@@ -69,6 +70,7 @@ SYNC_RECORD_S: Final = 4.0
 
 # Modules that Patroni imports at startup. patroni.__main__ is left out, because it runs as the program.
 PRELOAD: Final = (
+    LAUNCHER,
     "patroni.api",
     "patroni.config",
     "patroni.config_generator",
@@ -76,7 +78,6 @@ PRELOAD: Final = (
     "patroni.dcs.etcd3",
     "patroni.ha",
     "patroni.log",
-    "patroni.postgresql",
     "patroni.request",
     "patroni.watchdog.linux",
 )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 from collections.abc import Mapping
 from pathlib import Path
@@ -46,6 +47,8 @@ class DiskFull(DiskFault):
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         left = int(number(injection.params, "left_bytes"))
         for target in injection.targets:
+            if isinstance(cluster, HasSealedHosts):
+                await asyncio.to_thread(_allocate_logs, cluster.root_of(target))
             await asyncio.to_thread(_fill, _folder(cluster, injection, target), left)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
@@ -108,6 +111,18 @@ def free_bytes(folder: Path) -> int:
     """Return the free space on the file system that holds a directory. Raises OSError."""
     status = os.statvfs(folder)
     return status.f_bavail * status.f_frsize
+
+
+def _allocate_logs(root: Path) -> None:
+    """Give etcd's log files the space that they reserve in production. A sealed host keeps them sparse until now."""
+    for _path, _directories, names, directory in os.fwalk(root):
+        if not any(name.endswith(".wal") for name in names):
+            continue
+        for name in names:
+            with contextlib.suppress(OSError):  # the file is empty, or has just been removed
+                descriptor = os.open(name, os.O_WRONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=directory)
+                with os.fdopen(descriptor, "wb"):
+                    os.posix_fallocate(descriptor, 0, os.fstat(descriptor).st_size)
 
 
 def _fill(folder: Path, left: int) -> None:

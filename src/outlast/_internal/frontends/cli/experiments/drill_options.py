@@ -17,7 +17,6 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.experiments.drill_formats import DRILL_FORMATS, ForeignDrill, format_of
 from outlast._internal.frontends.cli.options import RunOptions
 from outlast._internal.frontends.cli.output import warn
-from outlast._internal.monitoring.services import with_monitoring
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,4 +84,7 @@ def _check_unused(options: Mapping[str, str], conflict: str) -> None:
 
 
 def alerts_cluster(options: RunOptions, overrides: Sequence[str]) -> ClusterSpec:
+    # Imported here, because it builds every dashboard, and other drills need none.
+    from outlast._internal.monitoring.services import with_monitoring
+
     return with_monitoring(load_cluster(options.system or "patroni-3dcs", overrides))

@@ -16,9 +16,10 @@ import json
 import os
 import shutil
 import socket
+import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final, Generic, NotRequired, TypedDict, TypeVar
@@ -274,15 +275,19 @@ def _unlink_files(folder: Path) -> None:
     """Delete the files under a directory in parallel, without following symbolic links.
 
     A lab has thousands of small files, and on a disk mounted with ``discard`` each unlink can wait for the
-    device.
+    device. Each directory has one thread, because several would spin on its lock.
     """
 
     def unlink(directory: int, names: list[str]) -> None:
         for name in names:
             with contextlib.suppress(OSError):
                 os.unlink(name, dir_fd=directory)
+        os.close(directory)
+        free_threads.release()
 
+    free_threads = threading.Semaphore(UNLINK_THREADS)  # bounds the open descriptors
     with ThreadPoolExecutor(UNLINK_THREADS) as pool:
         for _path, _directories, names, directory in os.fwalk(folder):
-            shares = [names[first::UNLINK_THREADS] for first in range(min(UNLINK_THREADS, len(names)))]
-            wait([pool.submit(unlink, directory, share) for share in shares])
+            if names:
+                free_threads.acquire()
+                pool.submit(unlink, os.dup(directory), names)

@@ -22,6 +22,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NoReturn
 
+from outlast._internal.base.gc_pause import pause_gc
 from outlast._internal.lab.hosts.agent import messages, syscalls
 from outlast._internal.lab.hosts.agent.messages import INIT_SOCKET
 from outlast._internal.lab.hosts.agent.request_server import RequestServer, answer, log
@@ -168,8 +169,10 @@ class HostAgent:
         modules = message["modules"]
         if not isinstance(modules, list):
             raise ValueError("the preload request requires a list of modules")
-        for module in modules:
-            importlib.import_module(str(module))
+        with pause_gc():
+            for module in modules:
+                importlib.import_module(str(module))
+            gc.freeze()
         return {}
 
     def _release(
@@ -229,8 +232,7 @@ def processes() -> list[messages.Message]:
     running: list[messages.Message] = []
     for pid in filter(str.isdecimal, os.listdir("/proc")):  # noqa: PTH208 - pathlib would triple the time of a poll
         try:
-            with open(f"/proc/{pid}/stat", "rb", buffering=0) as file:  # noqa: PTH123
-                stat = file.read(128).decode(errors="replace")
+            stat = _start_of(f"/proc/{pid}/stat")
         except OSError:
             continue  # the process has just exited
         name, _, rest = stat.partition("(")[2].rpartition(")")
@@ -239,15 +241,24 @@ def processes() -> list[messages.Message]:
     return running
 
 
+def _start_of(path: str) -> str:
+    """Return the start of a file in /proc. A file object would cost more than the read itself."""
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        return os.read(descriptor, 1024).decode(errors="replace")
+    finally:
+        os.close(descriptor)
+
+
 def _with_titles(running: list[messages.Message]) -> list[messages.Message]:
     """Add the titles of PostgreSQL processes. Other command lines are omitted, because they may contain secrets."""
     for process in running:
         # Reading the command line of a process in uninterruptible sleep can block until its disk responds.
         if process["name"] in ("postgres", "postmaster") and process["state"] != "D":
             with contextlib.suppress(OSError):
-                line = Path(f"/proc/{process['pid']}/cmdline").read_bytes().partition(b"\0")[0]
-                if line.startswith(b"postgres: "):
-                    process["title"] = line.decode(errors="replace").strip()
+                line = _start_of(f"/proc/{process['pid']}/cmdline").partition("\0")[0]
+                if line.startswith("postgres: "):
+                    process["title"] = line.strip()
     return running
 
 

@@ -30,6 +30,7 @@ MS_REC: Final = 0x4000
 MS_PRIVATE: Final = 0x40000
 
 _PR_SET_PDEATHSIG: Final = 1
+_PR_SET_TIMERSLACK: Final = 29
 _PR_SET_NAME: Final = 15
 _PR_SET_CHILD_SUBREAPER: Final = 36
 # System calls added since Linux 5.1 have the same number on every architecture that Outlast supports.
@@ -125,6 +126,11 @@ def die_with_parent(signal_number: int) -> None:
 def adopt_orphans() -> None:
     """Make this process a subreaper, so that its orphaned descendants are reparented to it and not to process 1."""
     _check(_libc.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl")
+
+
+def set_timer_slack(slack_ns: int) -> None:
+    """Let the kernel delay the timers of this thread and its descendants by up to ``slack_ns``."""
+    _check(_libc.prctl(_PR_SET_TIMERSLACK, slack_ns, 0, 0, 0), "prctl")
 
 
 def set_process_name(name: str) -> None:

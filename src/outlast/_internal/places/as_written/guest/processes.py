@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast._internal.lab.hosts.agent import syscalls
+from outlast._internal.places.as_written.guest.call_filter import refuse_fallocate
 
 SSH_USER: Final = "outlast-ssh"
 """The user that sshd runs as.
@@ -31,6 +32,7 @@ _CHECK_THEIR_USER: Final = ("pgbouncer", "pg_ctlcluster")
 
 If started as root, they would call setuid themselves, and then notice that it has no effect in the sandbox.
 """
+_ETCD_SLACK_NS: Final = 1_000_000
 _exits: dict[int, asyncio.Future[int]] = {}
 
 
@@ -72,6 +74,7 @@ def _become(argv: Sequence[str], launch: Launch) -> None:
     for number in (signal.SIGPIPE, signal.SIGXFSZ, signal.SIGINT):
         signal.signal(number, signal.SIG_DFL)
     resource.setrlimit(_MARK, (launch.mark, resource.getrlimit(_MARK)[1]))
+    defaults = _thrifty_etcd() if Path(argv[0]).name == "etcd" else {}
     if user.pw_uid:
         syscalls.become_unprivileged(user.pw_uid)
     if user.pw_name == SSH_USER:
@@ -79,7 +82,18 @@ def _become(argv: Sequence[str], launch: Launch) -> None:
         syscalls.mount("/etc/outlast/ssh-passwd", "/etc/passwd", None, syscalls.MS_BIND)
     os.chdir(user.pw_dir if launch.cwd == "~" else launch.cwd)
     login = {"HOME": user.pw_dir, "USER": user.pw_name, "LOGNAME": user.pw_name, "SHELL": user.pw_shell}
-    os.execvpe(argv[0], list(argv), {**os.environ, **login, **launch.env})
+    os.execvpe(argv[0], list(argv), {**defaults, **os.environ, **login, **launch.env})
+
+
+def _thrifty_etcd() -> dict[str, str]:
+    """Prepare this process to run etcd with less CPU time and memory, and return its default environment.
+
+    An idle member spends half of its CPU time on Go's spinning threads and their sleeps of 20 µs. It also preallocates
+    128 MB, which is real memory on a tmpfs. Without fallocate, it creates sparse files of the same size.
+    """
+    syscalls.set_timer_slack(_ETCD_SLACK_NS)
+    refuse_fallocate()
+    return {"GOMAXPROCS": "1"}
 
 
 def exit_of(pid: int) -> asyncio.Future[int]:

@@ -13,9 +13,8 @@ import os
 import platform
 import re
 import shutil
-import struct
 from pathlib import Path
-from typing import Final, NotRequired, TypedDict
+from typing import Final, TypedDict
 
 from outlast._internal.lab.hosts.agent.syscalls import (
     MS_BIND,
@@ -27,6 +26,7 @@ from outlast._internal.lab.hosts.agent.syscalls import (
     mount,
     set_read_only,
 )
+from outlast._internal.places.as_written.guest.call_filter import skip_calls
 
 
 class SealPlan(TypedDict):
@@ -40,8 +40,6 @@ class SealPlan(TypedDict):
         device: The name of the network interface.
         network: The commands for ``ip -batch`` that configure the interface.
         outside: The ID of this machine's network namespace, which the host must not share.
-        is_sparse: Whether to make fallocate succeed without allocating. etcd preallocates 128 MB, which would take
-            real memory, because the host's files are on a tmpfs.
     """
 
     layers: list[str]
@@ -51,7 +49,6 @@ class SealPlan(TypedDict):
     device: str
     network: list[str]
     outside: str
-    is_sparse: NotRequired[bool]
 
 
 SYSTEM_CALLS: Final = {
@@ -63,13 +60,12 @@ SYSTEM_CALLS: Final = {
 The first item is the number of pivot_root. The second lists the calls that change a process's user or groups, or a
 file's owner.
 """
-_FALLOCATE: Final = {"x86_64": 285, "aarch64": 47}
 _KEPT_CAPABILITIES: Final = (0, 1, 3, 5, 6, 7, 10, 12, 13, 18, 31)
 """The Linux capabilities that a sandboxed lab host keeps.
 
 They cover files, signals, users, the host's own network and chroot, but not mounts, devices, modules or the clock.
 """
-_CAP_SYS_ADMIN, _PR_SET_SECCOMP, _PR_CAPBSET_READ, _PR_CAPBSET_DROP, _MNT_DETACH = 21, 22, 23, 24, 2
+_CAP_SYS_ADMIN, _PR_CAPBSET_READ, _PR_CAPBSET_DROP, _MNT_DETACH = 21, 23, 24, 2
 _SYSCTLS: Final = "net.ipv4.ip_unprivileged_port_start=0\nnet.ipv4.ping_group_range=0 0\n"
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -89,9 +85,9 @@ def seal(root: Path, plan: SealPlan, first_pid: int) -> None:
     _call(_libc.syscall(pivot_root, b".", b"."), "pivot_root")
     _call(_libc.umount2(b".", _MNT_DETACH), "umount")
     os.chdir("/")
-    _succeed_without_effect(identity_calls)
-    if plan.get("is_sparse"):
-        _succeed_without_effect((_FALLOCATE[platform.machine()],))
+    # All users in the sandbox share one real user ID, so calls such as setuid would fail. That changes how programs
+    # behave: keepalived, for example, would skip its check script and report success.
+    skip_calls(identity_calls)
     for capability in range(int(Path("/proc/sys/kernel/cap_last_cap").read_text()) + 1):
         if capability not in _KEPT_CAPABILITIES:
             _call(_libc.prctl(_PR_CAPBSET_DROP, capability, 0, 0, 0), "prctl")
@@ -194,19 +190,3 @@ def _mount_kernel(first_pid: int) -> None:
         if Path(path).exists():
             mount(path, path, None, MS_BIND)
             set_read_only(path, False, recursive=False)
-
-
-def _succeed_without_effect(calls: tuple[int, ...]) -> None:
-    """Install a seccomp filter that makes the system calls `calls` return success without doing anything.
-
-    All users in the sandbox share one real user ID, so calls such as setuid would fail without the filter. That
-    changes how programs behave: keepalived, for example, would skip its check script and report success.
-    """
-    load_number, jump_if_equal, answer, allow, error_zero = 0x20, 0x15, 0x06, 0x7FFF0000, 0x00050000
-    tests = [(jump_if_equal, len(calls) - place, 0, call) for place, call in enumerate(calls)]
-    steps = [(load_number, 0, 0, 0), *tests, (answer, 0, 0, allow), (answer, 0, 0, error_zero)]
-    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
-    _call(
-        _libc.prctl(_PR_SET_SECCOMP, 2, struct.pack("HP", len(steps), ctypes.addressof(code)), 0, 0),
-        "seccomp",
-    )

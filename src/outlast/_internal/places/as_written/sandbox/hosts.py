@@ -36,10 +36,10 @@ The disk is a tmpfs, which gives an unprivileged user a separate file system tha
 AUTHORITY: Final = "ca.crt"
 FIRMWARE: Final = "firmware"
 TIMEOUT_S: Final = 20.0
-_IDLE_ETCD: Final = "[Service]\nEnvironment=GOMAXPROCS=1\nEnvironment=ETCD_HEARTBEAT_INTERVAL=200\n"
+_IDLE_ETCD: Final = "[Service]\nEnvironment=ETCD_HEARTBEAT_INTERVAL=200\n"
 """A systemd drop-in that reduces the idle CPU use of an etcd that the lab supplies.
 
-An idle member spends its CPU time on Go's spinning threads and on heartbeats. The election timeout is unchanged.
+An idle member spends its CPU time on heartbeats. The election timeout is unchanged.
 """
 
 
@@ -192,7 +192,6 @@ async def _make_host(
         device=host.device,
         network=_network(host.device, host.addresses, routes),
         outside=str(Path("/proc/self/ns/net").readlink()),
-        is_sparse=roots.is_supplied_etcd(host),
     )
     await made.put(firmware.PLAN, json.dumps(plan).encode())
     await made.put("enter", programs.client_script().encode(), 0o700)

@@ -29,6 +29,7 @@ from outlast._internal.lab.interfaces.base import Progress
 from outlast._internal.lab.interfaces.credentials import PASSFILE
 from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.start_copy import START_COPY
+from outlast._internal.lab.interfaces.startup import ONLY_OWN_CLIENTS
 from outlast._internal.lab.interfaces.wait import Unmet, stop_polling, wait_for
 from outlast._internal.places.as_written.guest.init import INSTALLED
 from outlast._internal.places.as_written.guest.journal import FOLLOW_S
@@ -42,6 +43,7 @@ from outlast._internal.places.as_written.startup.initdb_copy import sharing_init
 from outlast._internal.places.as_written.startup.observed_roles import add_observed_roles
 from outlast._internal.places.as_written.startup.start_logs import StartLogs, file_of
 from outlast._internal.postgres.builds.install import PostgresInstall
+from outlast._internal.postgres.servers.scram import verifier
 
 STEP_S: Final = 60.0
 REPORT_S: Final = 20.0
@@ -59,6 +61,10 @@ No standby exists yet when the primary's script runs.
 _NEEDS_RESTART: Final = """
 SELECT FROM pg_file_settings JOIN pg_settings USING (name)
 WHERE error IS NOT NULL AND context = 'postmaster' AND source <> 'command line'
+"""
+_HAS_DEFAULT_SCRAM: Final = """
+SELECT WHERE current_setting('password_encryption') = 'scram-sha-256'
+AND coalesce(current_setting('scram_iterations', true), '4096') = '4096'
 """
 _BOOTSTRAPPED: Final = re.compile(r"initialized a new cluster|the leader with the lock")
 _ASK_DCS_EVERY_S: Final = 5.0
@@ -350,6 +356,11 @@ class Installation:
                 await connection.execute("SELECT FROM pg_roles WHERE rolname = %s", [spec.user])
             ).rowcount:
                 await connection.execute(sql.SQL("CREATE ROLE {}").format(role))
+                # Key stretching takes most of a login's CPU time, and only Outlast's clients use this role.
+                if ONLY_OWN_CLIENTS.get() and (await connection.execute(_HAS_DEFAULT_SCRAM)).rowcount:
+                    password = sql.Literal(
+                        verifier(self._cluster.credentials.password(spec.user), iterations=1)
+                    )
             await connection.execute(sql.SQL("ALTER ROLE {} LOGIN PASSWORD {}").format(role, password))
             if not (
                 await connection.execute("SELECT FROM pg_database WHERE datname = %s", [spec.database])
