@@ -148,6 +148,7 @@ def plan_of(request: AssessmentRequest) -> RunnablePlan:
         raise UnavailableError(
             f"none of the failure scenarios can be tested on this cluster: {refused[0].reason}"
         )
+    has_tour = any(failure.duties for failure in failures)
     plan = RunnablePlan(
         request=request,
         spec=spec,
@@ -157,6 +158,7 @@ def plan_of(request: AssessmentRequest) -> RunnablePlan:
         not_selected=tuple(not_selected),
         excluded=tuple(excluded),
         refused=tuple(refused),
+        feature_duties=tuple(system(spec.system).feature_duties(spec)) if has_tour and place.has_labs else (),
         untestable=tuple(place.untested(spec)),
         review=(place.review(spec) or ()) if request.review is None else request.review,
     )

@@ -23,7 +23,7 @@ def with_duties(outcome: RunOutcome, report: Document, experiment: Experiment) -
     check = next((check for check in report.get("checks", ()) if check["name"] == DUTIES), None)
     if check is None:
         return outcome
-    duties = [HostDuty(**piece["details"]) for piece in check["evidence"]]
+    duties = [HostDuty(**stored) for stored in check["evidence"][0]["details"][DUTIES]]
     is_overloaded = any(other.get("obstacle") == "overload" for other in report["checks"])
     if is_overloaded or not outcome.is_evidence or check["verdict"] == "invalid":
         return replace(outcome, gap=outcome.gap or check["summary"])

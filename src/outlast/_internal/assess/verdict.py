@@ -99,7 +99,7 @@ def _open_failures(cases: Sequence[FailureCase]) -> Iterator[str]:
 def _open_duties(plan: RunnablePlan, cases: Sequence[FailureCase]) -> Iterator[str]:
     """Yield a reason if a step that ran left a duty untested. Steps that were left out are omissions."""
     ran = replace(plan, not_selected=(), excluded=())
-    if not any(experiment.drill.tour for experiment in plan.experiments):
+    if not any(experiment.failure.duties for experiment in plan.experiments):
         return
     if duties := open_duties(coverage_of(ran, listed(cases))):
         yield f"the tour did not prove {joined([f'{duty.host}: {duty.duty}' for duty in duties])}"

@@ -21,7 +21,7 @@ class WriteCarrier:
         address: The virtual address whose holder carries the writes, or "" if any instance may.
         mover: The program that moves that address.
         is_local: Whether only the instance on the primary's host can carry writes.
-        needs_majority: Whether the instances stop serving once half of them are down.
+        needs_majority: Whether the instances elect a leader, which holds the address and carries out failovers.
     """
 
     program: Line
@@ -38,9 +38,11 @@ class TourStep:
 
     Attributes:
         kind: ``takeover`` injects the fault on the primary, ``handover`` on each instance of a program in turn, and
-            ``loss`` on the hosts that the timeline names.
+            ``loss`` on the hosts that the timeline names. ``fault`` proves nothing beyond the drill's checks; it lets
+            another failure run under a chosen primary.
         primary: The node that is made the primary first, or "" for any node.
         successor: The node that must take over.
+        leader: The host whose proxy must carry out that failover, if the proxies do so.
         move: How to make a node the primary: by that operator action, or by the loss of the current primary.
         steering: How to keep the other standbys from being elected: they ``lag``, they stop being ``synchronous``,
             or the proxy has to ``detach`` them.
@@ -50,9 +52,10 @@ class TourStep:
         is_cautious: Whether the step ends at the first failed duty, and never has two members down.
     """
 
-    kind: Literal["takeover", "handover", "loss"]
+    kind: Literal["takeover", "handover", "loss", "fault"]
     primary: Line = ""
     successor: Line = ""
+    leader: Line = ""
     move: Move = "switchover"
     steering: Steering = "none"
     diverges: Switch = True

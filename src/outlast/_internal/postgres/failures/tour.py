@@ -23,6 +23,7 @@ from outlast._internal.results.history.coverage import (
     TOUR,
     WHOLE_CLUSTER,
     HostDuty,
+    fails_over,
     hands_over,
     serves,
     survives_loss_of,
@@ -49,7 +50,7 @@ class _TourPlan:
         self._nodes = [self._first, *(node.name for node in catalog.standbys)]
         self._voters = [member.name for member in self._spec.dcs]
         self._ring = [self._first, *catalog.candidates()] if catalog.can_fail_over() else []
-        self._takeovers = list(map(self._takeover, self._ring, [*self._ring[1:], self._first]))
+        self._takeovers = list(self._all_takeovers())
         self._losses = {host: self._loss([host]) for host in self._spare_hosts()}
         self._handovers = {
             carrier.program: list(self._handovers_of(carrier)) for carrier in self._common.carriers
@@ -79,18 +80,33 @@ class _TourPlan:
     def _boots_every_host(self) -> bool:
         return {*self._ring, *self._losses} >= {*self._nodes, *self._catalog.circumstances.other_hosts}
 
-    def _takeover(self, primary: str, successor: str) -> FailureMode:
+    def _all_takeovers(self) -> Iterator[FailureMode]:
+        """Yield a takeover for each node. If the proxies carry out failovers, each of them leads at least one."""
+        leaders = [
+            host for carrier in self._common.carriers if carrier.needs_majority for host in carrier.hosts
+        ]
+        spare = [host for host in leaders if host not in self._ring]
+        for primary, successor in zip(self._ring, [*self._ring[1:], self._first], strict=False):
+            leader = successor if successor in leaders else ""
+            yield self._takeover(primary, successor, spare.pop(0) if spare and not leader else leader)
+        for leader in spare if self._ring else ():
+            yield self._takeover(self._first, self._ring[1], leader, suffix=f"-by-{leader}")
+
+    def _takeover(self, primary: str, successor: str, leader: str, suffix: str = "") -> FailureMode:
         duties = [(successor, TAKES_OVER), (primary, REJOINS), (primary, LOSS_SURVIVED)]
         duties += [(node, FOLLOWS) for node in self._nodes if node not in (primary, successor)]
         for carrier in self._common.carriers:
+            if carrier.needs_majority and leader:
+                duties.append((leader, fails_over(carrier.program)))
             if carrier.is_local and successor in carrier.hosts:
                 duties.append((successor, serves(carrier.program)))
             elif len(carrier.hosts) == 1 and not carrier.is_local:
                 duties.append((carrier.hosts[0], serves(carrier.program)))
+        takes_over = f"{leader} promotes {successor}" if suffix else f"{successor} takes over"
         failure = self._step(
-            f"{primary}-to-{successor}",
-            f"{primary} loses power as the primary; {successor} takes over, and {primary} rejoins",
-            replace(self._common, kind="takeover", primary=primary, successor=successor),
+            f"{primary}-to-{successor}{suffix}",
+            f"{primary} loses power as the primary; {takes_over}, and {primary} rejoins",
+            replace(self._common, kind="takeover", primary=primary, successor=successor, leader=leader),
             step("host_power_off", "primary", "after_failover"),
             self._catalog.failover_s + BRIEF_S,
             duties,

@@ -33,6 +33,11 @@ def hands_over(program: str) -> str:
     return f"{program} hands over"
 
 
+def fails_over(program: str) -> str:
+    """Return the duty of a proxy that leads the others to promote a standby, and to make the rest follow it."""
+    return f"{program} fails over"
+
+
 def survives_loss_of(count: int) -> str:
     """Return the cluster's duty to work without several hosts at once."""
     return f"{count} hosts' {LOSS_SURVIVED}"
@@ -40,7 +45,7 @@ def survives_loss_of(count: int) -> str:
 
 def keeps_writes_going(duty: str) -> bool:
     """Return whether the clients' writes stop if a duty is not done."""
-    return duty.endswith((TAKES_OVER, LOSS_SURVIVED, serves(""), hands_over("")))
+    return duty.endswith((TAKES_OVER, LOSS_SURVIVED, serves(""), hands_over(""), fails_over("")))
 
 
 @dataclass(frozen=True, slots=True)

@@ -31,6 +31,14 @@ async def prove_handovers(proofs: StepProofs) -> None:
         await instances.stop_holders_in_turn()
 
 
+async def make_leader(proofs: StepProofs, carrier: WriteCarrier, host: str) -> None:
+    """See to it that a host's proxy leads the others once the primary is lost."""
+    primary, holders = await proofs.primary(), await proofs.holders_of(carrier.address)
+    likely = next(other for other in (*holders, *carrier.hosts) if other != primary)
+    if likely != host and not proofs.step.is_cautious:
+        await _Instances(proofs, carrier, primary).elect(host)
+
+
 class _Instances:
     """The instances of one program, under one primary."""
 
@@ -80,7 +88,7 @@ class _Instances:
         holder = await self._first_holder()
         while left:
             if holder not in left:
-                if self._proofs.step.is_cautious or not await self._elect(left[0]):
+                if self._proofs.step.is_cautious or not await self.elect(left[0]):
                     break
                 holder = left[0]
             left.remove(holder)
@@ -126,6 +134,7 @@ class _Instances:
             self._proofs.record(HostDuty(holder, hands_over(program), reason=reason, is_testable=False))
         else:
             reason = f"{holder} kept {self._carrier.address} while its {program} stayed down"
+            await self._proofs.find_stuck_hop()
             self._proofs.fail(holder, hands_over(program), reason)
 
     async def _judge(self, host: str, holders: Sequence[str], since_ns: int, *, has_clients: bool) -> None:
@@ -150,7 +159,7 @@ class _Instances:
         )
         await proofs.blame_path(host, serves(program), reason, self._primary)
 
-    async def _elect(self, host: str) -> bool:
+    async def elect(self, host: str) -> bool:
         """Restart all other instances, so that the host leads them. Return whether it got the address."""
         proofs, since_ns = self._proofs, now_ns()
         others, holders = [other for other in self._carrier.hosts if other != host], await self._holders()

@@ -11,6 +11,7 @@ from outlast._internal.base.errors import HostError, StalledError
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.base.wording import joined
 from outlast._internal.drill.faults.targets import resolve
+from outlast._internal.drill.run.injections import OpenInjection
 from outlast._internal.drill.run.tour.proofs import StepProofs
 from outlast._internal.drill.run.tour.rejoin import prove_return
 from outlast._internal.drill.run.tour.steering import settle
@@ -20,15 +21,9 @@ from outlast._internal.results.history.coverage import LOSS_SURVIVED, WHOLE_CLUS
 
 async def prove_loss(proofs: StepProofs) -> None:
     await settle(proofs)
-    faults, planned = proofs.faults, proofs.faults.planned
-    hosts = await resolve(planned.on, proofs.cluster, random.Random(0))
     before = await proofs.cluster.view()
-    fault = await faults.start(planned.fault, hosts, **planned.params)
-    since_ns = faults.record(fault).started_ns
-    downtime_s = await proofs.downtime_s(since_ns)
-    if not isinstance(planned.heal, str):  # a primary that has lost the DCS goes on writing for a while
-        await asyncio.sleep(seconds_until(since_ns + int(planned.heal * NS_PER_S)))
-    has_clients = downtime_s is not None and await proofs.downtime_s(since_ns) is not None
+    fault, since_ns, downtime_s = await _hold(proofs)
+    hosts, has_clients = fault.injection.targets, downtime_s is not None
     after, trouble = await proofs.cluster.view(), ""
     if not has_clients or after.primary is None:
         trouble = f"the clients could not write within {proofs.limit_s:g} s"
@@ -43,11 +38,33 @@ async def prove_loss(proofs: StepProofs) -> None:
     host, duty = (
         (hosts[0], LOSS_SURVIVED) if len(hosts) == 1 else (WHOLE_CLUSTER, survives_loss_of(len(hosts)))
     )
-    if trouble:
+    if after.primary and not has_clients:
+        await proofs.blame_path(host, duty, f"without {joined(hosts)}, {trouble}", after.primary)
+    elif trouble:
         proofs.fail(host, duty, f"without {joined(hosts)}, {trouble}")
     else:
         proofs.prove(host, duty, f"the cluster worked without {joined(hosts)}", downtime_s=downtime_s)
     await prove_return(proofs, fault, await proofs.primary(), None, has_clients=has_clients)
+
+
+async def hold_fault(proofs: StepProofs) -> None:
+    """Keep the timeline's fault until its healing is due and the clients write again. The drill's checks judge it."""
+    await settle(proofs)
+    fault, _, _ = await _hold(proofs)
+    await proofs.faults.heal(fault)
+    await asyncio.sleep(proofs.step.settle_s)
+
+
+async def _hold(proofs: StepProofs) -> tuple[OpenInjection, int, float | None]:
+    """Inject the timeline's fault. Return it with its time, and the downtime or None if the clients are still down."""
+    faults, planned = proofs.faults, proofs.faults.planned
+    hosts = await resolve(planned.on, proofs.cluster, random.Random(0))
+    fault = await faults.start(planned.fault, hosts, **planned.params)
+    since_ns = faults.record(fault).started_ns
+    downtime_s = await proofs.downtime_s(since_ns)
+    if not isinstance(planned.heal, str):  # a primary that has lost the DCS goes on writing for a while
+        await asyncio.sleep(seconds_until(since_ns + int(planned.heal * NS_PER_S)))
+    return fault, since_ns, None if await proofs.downtime_s(since_ns) is None else downtime_s
 
 
 async def _switchover_trouble(proofs: StepProofs, primary: str, down: Sequence[str]) -> str:

@@ -11,6 +11,7 @@ from outlast._internal.base.clock import deadline_ns, now_ns, seconds_between
 from outlast._internal.base.errors import ClusterError, OutlastError
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.base.wording import joined
+from outlast._internal.drill.run.blame import telling_error
 from outlast._internal.drill.run.cluster_subject import ClusterSubject
 from outlast._internal.drill.run.tour.faults import TourFaults
 from outlast._internal.drill.run.unaided import ClientRecovery
@@ -19,7 +20,7 @@ from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.tour import HasRunbook, HasVirtualAddresses, WritesMarkers
 from outlast._internal.lab.interfaces.wait import Unmet
 from outlast._internal.results.checkers.overload import outage_grace_s
-from outlast._internal.results.history.coverage import FOLLOWS, HostDuty, serves
+from outlast._internal.results.history.coverage import FOLLOWS, HostDuty, hands_over, serves
 
 _PAUSE_S_MIN: Final = 0.05
 _PAUSE_S_MAX: Final = 1.0
@@ -55,6 +56,7 @@ class StepProofs:
         self.duties: list[HostDuty] = []
         self.has_timed_out = False
         self.moved_ns = 0
+        self.find_stuck_hop = subject.note_stuck_hop
         self._subject = subject
         self._clients = ClientRecovery(
             subject.load, subject.prepared.checkers, self.limit_s, subject.watch, is_requested=True
@@ -73,9 +75,10 @@ class StepProofs:
     def fail(self, host: str, duty: str, reason: str, label: str = "") -> None:
         self.record(HostDuty(host, duty, "failed", reason, label))
 
-    async def fail_with_log(self, host: str, duty: str, reason: str, since_ns: int) -> None:
+    async def fail_with_log(self, host: str, duty: str, reason: str, since_ns: int, label: str = "") -> None:
         """Record a failure, with the most telling error that the host has logged since ``since_ns``."""
-        self.fail(host, duty, reason)
+        error = await asyncio.to_thread(telling_error, self.cluster, host, since_ns)
+        self.fail(host, duty, f"{reason}. {error}".rstrip(". "), label)
 
     def check_may_go_on(self) -> None:
         """Raise StepEndedError before a further fault, if the step is cautious and a duty has failed."""
@@ -133,14 +136,18 @@ class StepProofs:
             if len(hosts) == 1:
                 reason = f"{carrier.program} on {hosts[0]} carried writes to {primary}"
                 self.prove(hosts[0], serves(carrier.program), reason)
-        await self._prove_features(since_ns)
-
-    async def _prove_features(self, since_ns: int) -> None:
-        return
+        features = self._subject.feature_watch
+        for duty in await features.duties(self.cluster, self.faults.records, since_ns, self.limit_s):
+            self.record(duty)
 
     async def blame_path(self, host: str, duty: str, reason: str, primary: str) -> None:
-        """Record that the clients cannot write, as a failure of ``host`` and of the first hop that is stuck."""
-        self.fail(host, duty, reason)
+        """Record that the clients cannot write: as a failure of the proxy that is stuck, or else of ``host``."""
+        hop = await self.find_stuck_hop()
+        if hop:
+            reason = f"{reason}. {hop.sentence}".rstrip(".")
+        if hop and any(hop.program == carrier.program for carrier in self.step.carriers):
+            host, duty = hop.host, (hands_over if hop.problem == "address-kept" else serves)(hop.program)
+        self.fail(host, duty, reason, "" if host == primary else f"under {primary}")
 
     async def replay_trouble(self, node: str, marker: int) -> str:
         """Return why a node is not a healthy standby that has a marker, or ""."""
@@ -151,8 +158,8 @@ class StepProofs:
             return f"it is {view.node(node).state}"
         return "" if await self.markers.is_on(node, marker) else "it does not replay new writes"
 
-    async def prove_followers(self, primary: str, down: Collection[str], since_ns: int) -> None:
-        """Prove that each running standby replays a new write of the primary."""
+    async def prove_followers(self, primary: str, down: Collection[str], since_ns: int) -> bool:
+        """Prove that each running standby replays a new write of the primary, and return whether all do."""
         marker = await self.markers.write(primary)
 
         async def follow_trouble(node: str) -> str:
@@ -161,12 +168,13 @@ class StepProofs:
         async def prove_follower(node: str) -> None:
             if trouble := await self.wait(lambda: follow_trouble(node), self.recovery_s):
                 reason = f"{node} did not follow {primary} within {self.recovery_s:g} s: {trouble}"
-                await self.fail_with_log(node, FOLLOWS, reason, since_ns)
+                await self.fail_with_log(node, FOLLOWS, reason, since_ns, f"under {primary}")
                 self.has_timed_out = True
             else:
                 self.prove(node, FOLLOWS, f"{node} replayed a write of the new primary {primary}")
 
         await asyncio.gather(*(prove_follower(node) for node in self.nodes if node not in (primary, *down)))
+        return not self.has_timed_out
 
     async def _proxy_trouble(self, nodes: Collection[str]) -> str:
         detached = await self.runbook.detached(set(nodes) - set(self.detached)) if self.runbook else ()

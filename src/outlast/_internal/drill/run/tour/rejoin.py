@@ -69,7 +69,7 @@ async def _rejoin(proofs: StepProofs, host: str, primary: str, *, has_diverged: 
     how = "after it had diverged" if has_diverged else "after it was away"
     if trouble:
         await proofs.fail_with_log(
-            host, REJOINS, f"{host} did not rejoin {primary} {how}: {trouble}", since_ns
+            host, REJOINS, f"{host} did not rejoin {primary} {how}: {trouble}", since_ns, f"under {primary}"
         )
         proofs.has_timed_out = True
         return None

@@ -6,10 +6,11 @@ from collections.abc import Collection
 
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.errors import StalledError
+from outlast._internal.drill.run.tour.handover import make_leader
 from outlast._internal.drill.run.tour.proofs import StepEndedError, StepProofs
 from outlast._internal.drill.run.tour.rejoin import prove_return
 from outlast._internal.drill.run.tour.steering import LostPrimary, lose_primary, make_synchronous, settle
-from outlast._internal.results.history.coverage import LOSS_SURVIVED, TAKES_OVER, HostDuty
+from outlast._internal.results.history.coverage import LOSS_SURVIVED, TAKES_OVER, HostDuty, fails_over
 
 
 async def make_primary(proofs: StepProofs, node: str) -> None:
@@ -27,6 +28,9 @@ async def make_primary(proofs: StepProofs, node: str) -> None:
 
 async def prove_takeover(proofs: StepProofs) -> None:
     successor = proofs.step.successor
+    for carrier in proofs.step.carriers:
+        if carrier.needs_majority and proofs.step.leader:
+            await make_leader(proofs, carrier, proofs.step.leader)
     lost = await _fail_over(proofs, await proofs.primary(), successor)
     elected = await proofs.primary()
     if elected == successor or lost.is_decided:
@@ -70,10 +74,26 @@ async def prove_new_primary(
     if not has_clients:
         reason = f"{primary} was promoted, but the clients could not write within {proofs.limit_s:g} s"
         await proofs.blame_path(primary, TAKES_OVER, reason, primary)
-    await proofs.prove_followers(primary, down, since_ns)
+    is_followed = await proofs.prove_followers(primary, down, since_ns)
+    if down:
+        await _judge_leader(proofs, "" if is_followed else f"a standby did not follow {primary}", since_ns)
     proofs.moved_ns = now_ns()
     if has_clients:
         await proofs.prove_path(primary, since_ns, down)
+
+
+async def _judge_leader(proofs: StepProofs, trouble: str, since_ns: int) -> None:
+    """If the proxies carry out failovers, credit or blame the one that leads them."""
+    for carrier in proofs.step.carriers:
+        leaders = await proofs.holders_of(carrier.address) if carrier.needs_majority else ()
+        for host in leaders:
+            reason = f"{carrier.program} on {host} led the failover"
+            if trouble:
+                await proofs.fail_with_log(
+                    host, fails_over(carrier.program), f"{reason}, but {trouble}", since_ns
+                )
+            else:
+                proofs.prove(host, fails_over(carrier.program), reason)
 
 
 async def _fail_over(proofs: StepProofs, primary: str, successor: str) -> LostPrimary:
@@ -86,17 +106,17 @@ async def _fail_over(proofs: StepProofs, primary: str, successor: str) -> LostPr
     if elected is None:
         waited_s = seconds_between(lost.at_ns, now_ns())
         reason = f"{successor} had not taken over {waited_s:.0f} s after {primary} was lost"
-        await proofs.fail_with_log(successor, TAKES_OVER, reason, lost.at_ns)
-        proofs.fail(primary, LOSS_SURVIVED, f"the cluster had no primary without {primary}")
+        await proofs.fail_with_log(successor, TAKES_OVER, reason, lost.at_ns, f"from {primary}")
+        await _judge_leader(proofs, "no standby was promoted", lost.at_ns)
         raise StepEndedError("no node took over")
     is_passed_over = lost.is_decided and elected != successor
     if is_passed_over:
         reason = f"{successor} had the most WAL when {primary} was lost, but {elected} took over"
         await proofs.fail_with_log(successor, TAKES_OVER, reason, lost.at_ns)
+    reason = f"{elected} took over by itself when {primary} was lost"
+    proofs.prove(elected, TAKES_OVER, reason, downtime_s=downtime_s)
     if downtime_s is not None:
-        reason = f"{elected} took over by itself when {primary} was lost"
-        proofs.prove(elected, TAKES_OVER, reason, downtime_s=downtime_s)
-        proofs.prove(primary, LOSS_SURVIVED, reason)
+        proofs.prove(primary, LOSS_SURVIVED, f"the cluster worked without {primary}")
     # A successor that was passed over is ahead of the new primary, so it need not be able to follow.
     down = [primary, successor] if is_passed_over else [primary]
     await prove_new_primary(proofs, elected, down, lost.at_ns, has_clients=downtime_s is not None)

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 _REBUILD_S: Final = 90.0
 _PCP_S: Final = 20.0
 _PCP_FILE: Final = "/etc/pgpool2/pcp.conf"
+_PCP_PORT: Final = 9898
 _DOWN: Final = "3"
 """The status of a detached server in the output of pcp_node_info."""
 
@@ -83,15 +84,16 @@ class LabRunbook:
         if not numbers:
             return {}
         instance = PgpoolInstance.as_run(pool)
-        argv = [command, "-w", "-U", self._user, "-p", instance["pcp_port"].text or "9898"]
-        if directory := instance["pcp_socket_dir"].text.split(",")[0]:
-            argv += ["-h", directory]
+        port = instance["pcp_port"].number(_PCP_PORT)
+        argv = [command, "-w", "-U", self._user, "-p", str(port)]
         entry = f"{self._user}:{hashlib.md5(self._password.encode(), usedforsecurity=False).hexdigest()}"
         lines = ["export PCPPASSFILE=/tmp/outlast.pcppass", "umask 077", "mkdir -p /etc/pgpool2"]
         lines.append(f"echo '*:*:{self._user}:{self._password}' > $PCPPASSFILE")
         for path in map(quote, {_PCP_FILE, *pool.host.matching("/etc/*pcp.conf")}):
             lines.append(f"grep -qs ^{self._user}: {path} || printf '\\n{entry}\\n' >> {path}")
-        lines += [join([*argv, "-n", str(number)]) for number in numbers.values()]
+        # The default directory of the socket depends on the build.
+        lines.append(f"socket=$(grep -om1 '/.*PGSQL.{port}$' /proc/net/unix) || socket=/tmp/")
+        lines += [f'{join(argv)} -h "${{socket%/*}}" -n {number}' for number in numbers.values()]
         output = await self._run(pool.host.name, "\n".join(lines), _PCP_S)
         return dict(zip(numbers, output.splitlines(), strict=False))
 

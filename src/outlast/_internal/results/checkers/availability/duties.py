@@ -7,6 +7,7 @@ from dataclasses import asdict
 from typing import Final, cast
 
 from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import plural
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.history.coverage import DUTIES, PAUSED_NS, HostDuty, combined
 from outlast._internal.results.history.history import History
@@ -15,19 +16,20 @@ _TICK_NS: Final = NS_PER_S // 10
 
 
 def duties_finding(seen: Sequence[HostDuty], obstacle: str) -> Finding:
-    """Return a finding with one piece of evidence for each duty, the failed ones first.
+    """Return a finding whose one piece of evidence lists the duties.
 
     Args:
         obstacle: Why the step ended early, or "".
     """
-    duties = sorted(combined(seen), key=lambda duty: duty.state != "failed")
-    evidence = tuple(Evidence(duty.reason, (), asdict(duty)) for duty in duties)
+    duties = combined(seen)
+    proved = sum(duty.state == "proved" for duty in duties)
+    summary = f"{proved} of {plural(len(duties), 'duty', 'duties')} proved"
+    evidence = (Evidence(summary, (), {DUTIES: [asdict(duty) for duty in duties]}),)
     if failed := [duty.reason for duty in duties if duty.state == "failed"]:
         return Finding(DUTIES, Verdict.FAIL, "; ".join(failed), evidence=evidence)
     if obstacle:
         return Finding(DUTIES, Verdict.UNKNOWN, f"the step ended early: {obstacle}", evidence=evidence)
-    proved = sum(duty.state == "proved" for duty in duties)
-    return Finding(DUTIES, Verdict.PASS, f"duties proved: {proved}", evidence=evidence)
+    return Finding(DUTIES, Verdict.PASS, summary, evidence=evidence)
 
 
 def paused_moments(history: History) -> list[int]:

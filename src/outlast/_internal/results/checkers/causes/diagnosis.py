@@ -44,6 +44,7 @@ from outlast._internal.results.checkers.causes.standbys import (
 from outlast._internal.results.checkers.causes.symptoms import Symptom, symptoms_of
 from outlast._internal.results.checkers.definition import Slowed, definition_of
 from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.history.coverage import DUTIES
 from outlast._internal.results.history.features import STILL_WORKS
 from outlast._internal.results.history.history import Ending, History, LogExcerpt
 from outlast._internal.results.history.op import NEVER
@@ -98,8 +99,8 @@ class Diagnostician:
         """Add the cause to a finding, unless it passed, is ``still_works``, or already blames the user's program."""
         if finding.verdict is Verdict.PASS or (finding.cause and finding.cause.rule in PROGRAM_CAUSES):
             return finding
-        if finding.name == STILL_WORKS:
-            return finding  # this check sets its own cause
+        if finding.name in (STILL_WORKS, DUTIES):
+            return finding  # these checks explain themselves
         try:
             cause = self.cause_of(finding, history)
         except Exception as error:  # noqa: BLE001 - a run and its verdict must not be lost to their explanation
