@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final
 
+from outlast._internal.assess.attached.tour import step_on_lab, with_attached_names
 from outlast._internal.base.config import DrillSpec, TimelineEntry
 from outlast._internal.base.config.target_lists import split_targets
 from outlast._internal.drill.faults.losses import LOSSES
@@ -23,6 +25,7 @@ def for_attached(failure: FailureMode, names: Mapping[str, str]) -> FailureMode:
     Args:
         names: Maps each host of the deployment to its name in the attached cluster.
     """
+    failure = with_attached_names(failure, names)
     drill = replace(failure.drill, recovery_s=max(failure.drill.recovery_s, _RECOVERY_S))
     for host, name in names.items():
         if drill.name == f"{host}-power-off":
@@ -66,7 +69,8 @@ def on_lab(drill: DrillSpec, names: Mapping[str, str], first_primary: str, prima
         hosts = {key: renamed(entry.params[key]) for key in _HOST_PARAMETERS if key in entry.params}
         return replace(entry, on=entry.on and renamed(entry.on), params={**entry.params, **hosts})
 
-    return replace(drill, route=None, timeline=tuple(map(adapted, drill.timeline)))
+    tour = step_on_lab(drill.tour, names) if drill.tour else None
+    return replace(drill, route=None, tour=tour, timeline=tuple(map(adapted, drill.timeline)))
 
 
 def repeat_on_lab(drill: DrillSpec, names: Mapping[str, str], primary: str) -> DrillSpec:
@@ -84,11 +88,11 @@ def is_about_one_host(drill: DrillSpec, entry: TimelineEntry, names: Mapping[str
     """Return whether a drill step must stay on the host that it names, even if the primary has moved.
 
     That is so if the step targets a program other than the cluster manager, or if the drill is that host's
-    power-off drill.
+    power-off drill or a step of the tour.
     """
     host = str(entry.on)
     is_service = entry.params.get("process", MANAGER) != MANAGER
-    return is_service or drill.name == f"{names.get(host, host)}-power-off"
+    return is_service or bool(drill.tour) or drill.name == f"{names.get(host, host)}-power-off"
 
 
 def harshness(failure: FailureMode) -> tuple[bool, bool, bool, bool, bool, float]:
@@ -98,6 +102,10 @@ def harshness(failure: FailureMode) -> tuple[bool, bool, bool, bool, bool, float
     fails to boot.
     """
     drill = failure.drill
+    if (
+        drill.tour
+    ):  # equal keys keep the planned order, in which each takeover starts where the last one ended
+        return False, False, drill.tour.kind == "takeover", True, True, math.inf
     faults = [entry for entry in drill.timeline if entry.fault]
     is_pinned = any(load.clients.pinned for load in drill.workloads())
     is_loss = any(entry.fault in LOSSES for entry in faults)

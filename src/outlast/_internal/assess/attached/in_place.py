@@ -13,15 +13,16 @@ from outlast._internal.assess.attached import earlier
 from outlast._internal.assess.attached.drills import on_lab
 from outlast._internal.assess.attached.health import HEALTH_TIMEOUT_S, healthy_primary, is_healthy_without
 from outlast._internal.assess.attached.place import ONLY_IN_A_LAB, AttachedPlace, PlaceRequest
-from outlast._internal.assess.attached.reading import RunningDeployment, on_hosts, read_deployment
+from outlast._internal.assess.attached.reading import RunningDeployment, on_hosts, read_deployment, uses_entry
 from outlast._internal.assess.attached.repair import repmgr_services
+from outlast._internal.assess.attached.tour import was_unhealthy, with_step, without_carriers
 from outlast._internal.assess.place import (
     AwaitsOperatorError,
     ExcludedFailure,
     PlacedRun,
     PlaceUnusableError,
 )
-from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.config import ClusterSpec, DrillSpec
 from outlast._internal.base.config.drill import ENTRY_HOST
 from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
 from outlast._internal.deployment.services import HostService
@@ -38,9 +39,11 @@ from outlast._internal.places.attached.client_path import unit_trouble
 from outlast._internal.places.attached.faults.guard import GuardedFault
 from outlast._internal.places.attached.faults.lifelines import LifelineError
 from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.places.attached.managers import NO_MANAGER
 from outlast._internal.places.attached.other_writers import refuse_other_writers
 from outlast._internal.places.attached.session import reserved
 from outlast._internal.places.attached.spec import REBUILDS
+from outlast._internal.places.attached.tour_actions import may_diverge, spelled_out
 from outlast._internal.places.fault_places import FaultPlace, faults_at
 from outlast._internal.results.history.assessment import Assessment, TestedFailure, TriedRemedy, UntestedItem
 from outlast._internal.results.history.assessment_plan import AssessmentPlan
@@ -53,6 +56,14 @@ _BRIEF_CHECK_S: Final = 10.0
 _NO_REJOIN: Final = (
     "Unless your own scripts rejoin a replaced primary, the assessment stops after each failover. It then prints "
     "how to repair the cluster, and --resume goes on."
+)
+_TOUR_MOVES: Final = (
+    "The steps of the tour also switch over. To change the synchronous standby, they cut its replication, which "
+    "stalls commits."
+)
+_TOUR_DIVERGES: Final = (
+    "Before it takes a primary down, the tour cuts its replication. The node must then be rewound or rebuilt, and "
+    "other clients can lose the commits of those seconds."
 )
 _STARTED_AFTERWARDS: Final = (
     "an operator starts a server that does not start at boot; Outlast does so for a standby, once a run has "
@@ -144,6 +155,7 @@ class InPlace(AttachedPlace):
         # for recovery.
         self._health_timeout_s = HEALTH_TIMEOUT_S
         self._left_down: set[str] = set()
+        self._unhealthy_step = ""
         self._harmful_cuts: dict[str, str] = {}
         self._repmgr = repmgr_services(self.subject.spec, self.names)
 
@@ -160,8 +172,9 @@ class InPlace(AttachedPlace):
             for failure in self.failures(self.subject.spec):
                 if isinstance(failure, ExcludedFailure):
                     continue
+                drill = spelled_out(on_lab(failure.drill, self.names, "", ""), cluster.attached)
                 try:
-                    for step in make_plan(on_lab(failure.drill, self.names, "", "")):
+                    for step in make_plan(drill):
                         await GuardedFault(fault(step.fault), cluster).check_lifelines(step.on, step.params)
                 except LifelineError as refusal:
                     self._harmful_cuts[failure.drill.name] = f"{refusal.message}; {refusal.hint}"
@@ -176,13 +189,27 @@ class InPlace(AttachedPlace):
         When an assessment is resumed, the failures that were already tested come first. Their stored results are
         then recorded at once, so that another interruption cannot lose them.
         """
-        failures = super().failures(spec)
+        failures = [_with_real_reboots(failure) for failure in super().failures(spec)]
         if spec.system == SYSTEM and not postgres_starts_at_boot(stack_of(spec)):
             failures = [_with_operator(failure) for failure in failures]
         return sorted(
             failures,
             key=lambda failure: not (isinstance(failure, FailureMode) and failure.drill.name in self._done),
         )
+
+    def fitted_step(self, failure: FailureMode, cluster: AttachedCluster) -> FailureMode:
+        """Return a cautious step that forces no failover, and lets a node diverge only if that is allowed."""
+        step, attached = failure.drill.tour, cluster.attached
+        assert step is not None
+        can_switch = step.move != "loss" and attached.manager_name != NO_MANAGER
+        failure = with_step(failure, is_cautious=True, move="switchover" if can_switch else "loss")
+        if step.carriers and step.kind != "handover" and not uses_entry(attached, self.subject.spec):
+            failure = without_carriers(failure)
+        if step.kind != "takeover":
+            failure = with_step(failure, diverges=False)
+        elif excluded := AttachedPlace.exclusion(self, failure, cluster):
+            failure = with_step(failure, diverges=False, divergence_obstacle=excluded.reason)
+        return replace(failure, detours=())
 
     def exclusion(self, failure: FailureMode, cluster: AttachedCluster) -> ExcludedFailure | None:
         """Return why a failure does not run here, or None if it does.
@@ -207,6 +234,13 @@ class InPlace(AttachedPlace):
         hits_route = any(step.on == ENTRY_HOST or step.params.get("process") in PROXIES for step in steps)
         if hits_route and not cluster.attached.clients:
             reason = "the clients would connect directly to the nodes; set `clients` in the cluster file"
+            return ExcludedFailure(failure, reason, shortens_list=True)
+        if (
+            (tour := failure.drill.tour)
+            and tour.carriers
+            and not uses_entry(cluster.attached, self.subject.spec)
+        ):
+            reason = "the clients may bypass these hosts' proxies; check `clients` in the cluster file"
             return ExcludedFailure(failure, reason, shortens_list=True)
         return super().exclusion(failure, cluster)
 
@@ -257,17 +291,39 @@ class InPlace(AttachedPlace):
             )
         attached = self.cluster().attached
         rejoins = attached.manager_program or attached.platform
-        return replace(outline, failures=failures, caveat="" if rejoins else _NO_REJOIN)
+        caveats = [] if rejoins else [_NO_REJOIN]
+        planned = {
+            failure.drill.name: failure.drill.tour for failure in self.runnable_failures(self.subject.spec)
+        }
+        steps = [step for failure in failures if (step := planned.get(failure.name))]
+        if any(step.move == "switchover" for step in steps):
+            caveats.append(_TOUR_MOVES)
+        if any(map(may_diverge, steps)):
+            caveats.append(_TOUR_DIVERGES)
+        return replace(outline, failures=failures, caveat=" ".join(caveats))
 
     async def run(self, run: PlacedRun) -> RunEnd:
         """Return the stored result if a resumed assessment has already run this drill. Otherwise run the drill."""
         if end := self._done.pop(run.drill.name, None):
             return end
         end = await super().run(run)
+        if run.drill.tour and was_unhealthy(end):
+            self._unhealthy_step = run.drill.name
         has_waited = any(check["name"] == "recovery" for check in end.document.get("checks", ()))
         self._health_timeout_s = _BRIEF_CHECK_S if has_waited else HEALTH_TIMEOUT_S
         self._left_down = {node for fault in end.document.get("faults", ()) for node in fault["left_down"]}
         return end
+
+    def _aimed(self, run: PlacedRun, primary: str) -> DrillSpec:
+        drill = super()._aimed(run, primary)
+        if drill.tour and self._unhealthy_step:
+            raise UnavailableError(f"the tour ended when {self._unhealthy_step} failed; --resume goes on")
+        # An extra failover would leave a node down before the step has begun.
+        if drill.tour and drill.tour.move == "loss" and drill.tour.primary not in ("", primary):
+            raise UnavailableError(
+                f"Outlast cannot switch this cluster over; make {drill.tour.primary} the primary, and add --resume"
+            )
+        return drill
 
     async def usable_primary(self) -> str:
         """Wait until the cluster is healthy, check that no other client writes to it, and return the primary."""
@@ -310,6 +366,14 @@ def _is_safe(failure: FailureMode) -> bool:
     writes_much = any("wal_bytes" in load.params for load in failure.drill.workloads())
     is_sequence = len(steps) > 1 and (failure.is_brief or len({step.action for step in steps}) > 1)
     return not (is_harmful or writes_much or is_sequence or failure.repeats)
+
+
+def _with_real_reboots(failure: FailureMode | ExcludedFailure) -> FailureMode | ExcludedFailure:
+    """Keep the reboots on the list, because no machine boots after the tour's simulated power failures."""
+    mode = failure.failure if isinstance(failure, ExcludedFailure) else failure
+    if any(step.fault == "host_shutdown" for step in mode.drill.timeline):
+        mode = replace(mode, covered_by=())
+    return replace(failure, failure=mode) if isinstance(failure, ExcludedFailure) else mode
 
 
 def _with_operator(failure: FailureMode | ExcludedFailure) -> FailureMode | ExcludedFailure:

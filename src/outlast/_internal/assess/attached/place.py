@@ -114,9 +114,15 @@ class AttachedPlace(AssessedPlace):
         unaided = replace(spec, differences=(_NO_RESTART,))
         for listed in sorted(system(spec.system).failures(unaided), key=harshness):
             failure = for_attached(listed, self.names)
+            if failure.drill.tour:
+                failure = self.fitted_step(failure, cluster)
             failures.append(self.exclusion(failure, cluster) or failure)
         self._listed.append((spec, failures))
         return failures
+
+    def fitted_step(self, failure: FailureMode, cluster: AttachedCluster) -> FailureMode:
+        """Return as much of a step of the tour as this place can run."""
+        return failure
 
     def exclusion(self, failure: FailureMode, cluster: AttachedCluster) -> ExcludedFailure | None:
         """Return why a failure does not run here, or None if it does."""
@@ -191,6 +197,8 @@ class AttachedPlace(AssessedPlace):
         if run.spec.system == SYSTEM:
             cluster.run_notes = {RULE_SETTINGS: dict(facts_of(run.spec)["settings"]), **cluster.run_notes}
             cluster.host_versions = stated_versions(stack_of(run.spec))
+            if drill.tour:
+                cluster.failback_s = facts_of(run.spec)["failback_s"]
         replay = self.replay(drill.name, run.seed, file=run.file, has_fix=bool(run.settings))
         overdue_ns = deadline_ns(drill.duration_s + self.overhead_s(run.spec))
 

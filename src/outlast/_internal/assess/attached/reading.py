@@ -130,8 +130,13 @@ def _entry_of(attached: AttachedSpec) -> str:
     return make_conninfo("", **{key: stated[key] for key in ("host", "port", "dbname") if key in stated})
 
 
+def uses_entry(attached: AttachedSpec, spec: ClusterSpec) -> bool:
+    """Return whether the clients connect to the entry point from which the deployment's proxies were traced."""
+    return bool(attached.clients) and facts_of(spec)["entry"] == _entry_of(attached)
+
+
 def _entry_warnings(attached: AttachedSpec, spec: ClusterSpec) -> tuple[str, ...]:
-    if not attached.clients or facts_of(spec)["entry"] == _entry_of(attached):
+    if not attached.clients or uses_entry(attached, spec):
         return ()
     return (
         f"the clients connect to {_entry_of(attached)}, which was not found on these hosts. No failure hits it, and "

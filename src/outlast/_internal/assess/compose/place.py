@@ -101,6 +101,10 @@ class _ScratchPlace(AttachedPlace):
         """The spec that the copy was started with, or None if a failure may have damaged the copy."""
         self._primary = spec.primary().name
 
+    @property
+    def _has_pgpool(self) -> bool:
+        return any("pgpool" in own for own in self._copy.programs.values())
+
     def _fix(self, fixed: ClusterSpec) -> ProjectFix:
         if (key := repr(facts_of(fixed)["patch"])) not in self._fixes:
             self._fixes[key] = project_fix(
@@ -127,7 +131,12 @@ class _ScratchPlace(AttachedPlace):
 
     def exclusion(self, failure: FailureMode, cluster: AttachedCluster) -> ExcludedFailure | None:
         """Return the reason to skip a failure that cannot be injected into containers from outside, or None."""
-        hosts = self._copy.programs
+        hosts, tour = self._copy.programs, failure.drill.tour
+        if tour and tour.primary not in ("", self.subject.spec.primary().name) and self._has_pgpool:
+            reason = (
+                "it needs an earlier failover, after which only an operator attaches the node to Pgpool-II"
+            )
+            return ExcludedFailure(failure, reason, shortens_list=False)
         for entry in failure.drill.timeline:
             stopped = hosts[self.subject.spec.dcs[0].name] if entry.fault == "dcs_kill" else []
             if entry.fault == "service_stop":
@@ -158,7 +167,7 @@ class _ScratchPlace(AttachedPlace):
         end = await super().run(run)
         # Never reuse a copy that runs Pgpool-II. Pgpool-II may have detached a node, and the PostgreSQL servers would
         # still look healthy.
-        if _did_no_damage(end) and not any("pgpool" in own for own in self._copy.programs.values()):
+        if _did_no_damage(end) and not self._has_pgpool:
             self._running = run.spec
         return end
 

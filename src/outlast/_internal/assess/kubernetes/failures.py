@@ -8,13 +8,16 @@ from typing import Final
 
 from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.config.loader import stored_drill
+from outlast._internal.base.config.tour import Steering, TourStep
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.places.fault_places import FaultCondition, faults_with
 from outlast._internal.places.kubernetes.cloudnative.settings import UPDATE_STRATEGY, ClusterSettings
 from outlast._internal.places.kubernetes.faults.rolling_update import SUPERVISED
 from outlast._internal.places.kubernetes.operators.cloudnative import NODE_LOSS_S
 from outlast._internal.postgres.failures.steps import BRIEF_S, RATE_PER_S, START_S, WATCH_S, Step, step
+from outlast._internal.postgres.failures.tour import takeover_duties
 from outlast._internal.results.history.assessment import UntestedItem
+from outlast._internal.results.history.coverage import TOUR, HostDuty
 
 BEYOND_NAMESPACE: Final = faults_with(FaultCondition.BEYOND_NAMESPACE)
 """The faults that affect more than the database's namespace. The user must allow each of them by name."""
@@ -28,6 +31,8 @@ _ONSET_S: Final = 5
 _AFTERWARDS_S: Final = 15
 """The margin in a drill's duration for the workload to continue after the clients recover."""
 _OPERATOR_DOWN_S: Final = 20
+_SETTLE_S: Final = 12
+"""How long a manager may need to record a change of roles. That is a little more than Patroni's default loop."""
 _PAUSE_DRILL: Final = "run `outlast drill primary-pause` on an attached cluster"
 _HUNG: Final = (
     f"CloudNativePG 1.30 does not replace it, because it keeps its lease; to see that, {_PAUSE_DRILL}"
@@ -83,6 +88,40 @@ class FailureList:
         if self.nodes > 1:
             yield self._partition()
         yield from self._beyond_namespace()
+
+    def tour(self, spec: ClusterSpec, divergence_obstacle: str = "") -> Iterator[FailureMode]:
+        """Yield the steps in which each instance that may be promoted takes over from the one before it.
+
+        A primary diverges only behind a partition, because the cut of its replication would end with its pod. If
+        there is an obstacle to that, the pod is deleted instead.
+        """
+        nodes = [node.name for node in spec.nodes]
+        ring = sorted(node.name for node in spec.nodes if node.role != "read-only" and node.priority != 0)
+        if len(ring) < 2:
+            return
+        is_synchronous = spec.sync in ("on", "strict") and not self.cloudnative
+        steering: Steering = "synchronous" if is_synchronous else "lag"
+        loss, verb = (
+            (self._pod_delete(), "deleted") if divergence_obstacle else (self._partition(), "cut off")
+        )
+        for primary, successor in zip(ring, [*ring[1:], ring[0]], strict=True):
+            name = f"{TOUR}-{primary}-to-{successor}"
+            title = f"{primary} is {verb} as the primary; {successor} takes over, and {primary} rejoins"
+            tour = TourStep(
+                kind="takeover",
+                primary=primary,
+                successor=successor,
+                steering=steering,
+                diverges=not divergence_obstacle,
+                divergence_obstacle=divergence_obstacle,
+                settle_s=_SETTLE_S,
+                is_cautious=True,
+            )
+            duties = (
+                HostDuty(host, duty, step=name) for host, duty in takeover_duties(nodes, primary, successor)
+            )
+            drill = replace(loss.drill, name=name, title=title, tour=tour)
+            yield replace(loss, drill=drill, duties=tuple(duties), needs_failover=True)
 
     def untested(self) -> Iterator[UntestedItem]:
         """Yield the failures that a user might expect but that are not tested, each with the reason."""

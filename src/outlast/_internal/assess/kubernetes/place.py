@@ -52,11 +52,14 @@ class KubernetesPlace(AttachedPlace, ABC):
 
         If any is excluded, the assessment's verdict cannot be ``pass``.
         """
+        listed = self.failure_list(spec)
+        divergence_obstacle = next(map(self.obstacle, listed.tour(spec)), "")
+        failures = [*listed.failures(), *listed.tour(spec, divergence_obstacle)]
         return [
             ExcludedFailure(failure, reason, shortens_list=True)
             if (reason := self.obstacle(failure))
             else failure
-            for failure in self.failure_list(spec).failures()
+            for failure in sorted(failures, key=lambda failure: bool(wide_faults(failure)))
         ]
 
     def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
@@ -70,6 +73,8 @@ class KubernetesPlace(AttachedPlace, ABC):
         """
         if run.failure.needs_failover:
             run = replace(run, model_s=run.model_s + self.failure_list(run.spec).detection_s)
+        if run.drill.tour:  # the step also waits for a deleted primary to shut down
+            run = replace(run, model_s=run.model_s + run.failure.extra_outage_s)
         return await super().run(run)
 
     async def primary_for(self, run: PlacedRun) -> str:

@@ -22,7 +22,7 @@ from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.places.attached.attachment import attach
 from outlast._internal.places.attached.platforms import PlatformRequest
-from outlast._internal.places.attached.spec import ALL_FAULTS, SafetyLimits
+from outlast._internal.places.attached.spec import ALL_FAULTS, REBUILDS, SafetyLimits, as_name
 from outlast._internal.places.kubernetes import janitor
 from outlast._internal.places.kubernetes.cluster import KubernetesCluster
 from outlast._internal.places.kubernetes.discovery.cluster_file import locate
@@ -164,12 +164,18 @@ class ScratchCopy:
         request = PlatformRequest(f"k8s://{self.name}/{self.name}", self.name, options)
         found = await locate(request)
         await self._grant_monitoring(found.user)
+        # Each copy has a new name, so the nodes get the names that they have in the user's own cluster.
+        nodes = tuple(
+            replace(node, name=as_name(manifest.cluster.name + node.host.removeprefix(self.name)))
+            for node in found.nodes
+        )
         spec = replace(
             found,
+            nodes=nodes,
             limits=SafetyLimits(nodes=len(found.nodes)),  # one drain may stop every instance
             kubernetes=replace(found.kubernetes, drain_may_affect=("*",)),
         )
-        cluster = await attach(spec, ["load", ALL_FAULTS, *self._grants])
+        cluster = await attach(spec, ["load", ALL_FAULTS, REBUILDS, *self._grants])
         assert isinstance(cluster, KubernetesCluster)
         await self._relay.enter_async_context(cluster.keeping_relay())
 

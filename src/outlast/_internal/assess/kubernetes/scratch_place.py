@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from outlast._internal.assess.attached.place import PlaceRequest
+from outlast._internal.assess.attached.tour import was_unhealthy
 from outlast._internal.assess.kubernetes.context import ContextFacts, read_context
 from outlast._internal.assess.kubernetes.failures import BEYOND_NAMESPACE, FailureList
 from outlast._internal.assess.kubernetes.isolation import IsolatedResources, isolated
@@ -26,6 +27,7 @@ from outlast._internal.base.config.formats.base import Path as KeyPath
 from outlast._internal.base.errors import ConfigError, OutlastError, UnavailableError
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.places.attached.spec import parse_grants
 from outlast._internal.places.kubernetes.cloudnative.settings import (
@@ -228,6 +230,13 @@ class _ManifestCopyPlace(KubernetesPlace):
                     raise UnavailableError(f"the copy did not take the fix: {error.message}") from error
                 raise PlaceUnusableError(error.message, hint=error.hint) from error
         return await super().primary_for(run)
+
+    async def run(self, run: PlacedRun) -> RunEnd:
+        """Run a drill. After a step of the tour that failed, the next drill gets a fresh copy."""
+        end = await super().run(run)
+        if run.drill.tour and was_unhealthy(end):
+            self._applied = None
+        return end
 
     async def remove(self) -> None:
         await self._copy.remove()

@@ -47,9 +47,11 @@ class TourStep:
         steering: How to keep the other standbys from being elected: they ``lag``, they stop being ``synchronous``,
             or the proxy has to ``detach`` them.
         diverges: Whether a lost primary gets WAL that no standby has, so that it must be rewound or rebuilt.
+        divergence_obstacle: Why ``diverges`` is off, for the report.
         settle_s: How long the manager may need to record a change of roles.
         switches_over: Whether a ``loss`` includes a switchover, which shows that the DCS still works.
-        is_cautious: Whether the step ends at the first failed duty, and never has two members down.
+        is_cautious: Whether the step ends at the first failed duty, and never has two members down. A standby then
+            lags only if ``diverges`` is on, because a successor that is passed over has diverged too.
     """
 
     kind: Literal["takeover", "handover", "loss", "fault"]
@@ -59,6 +61,7 @@ class TourStep:
     move: Move = "switchover"
     steering: Steering = "none"
     diverges: Switch = True
+    divergence_obstacle: str = ""
     settle_s: DurationS = 2.0
     switches_over: Switch = False
     is_cautious: Switch = False

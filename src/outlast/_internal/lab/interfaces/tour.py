@@ -43,6 +43,15 @@ class HasVirtualAddresses(Protocol):
         ...
 
 
+@runtime_checkable
+class StartsServices(Protocol):
+    """A cluster on which a service may stop together with one that it requires."""
+
+    async def start_services(self, host: str) -> None:
+        """Start the services that should run on a host."""
+        ...
+
+
 class Runbook(Protocol):
     """What the cluster's manager leaves to an operator. Without a proxy that tracks nodes, none is ever detached."""
 

@@ -65,6 +65,8 @@ class AttachedServers(FeaturedServers):
     """
     needs_candidate = True
     """Whether a fault requires a standby that could take over. It is off for a Kubernetes copy with one server."""
+    is_load_paused = False
+    """Whether the tour keeps the workload from committing, so that a standby can miss only the tour's markers."""
 
     def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> None:
         self.lab = lab
@@ -73,6 +75,8 @@ class AttachedServers(FeaturedServers):
         self.credentials = Credentials({}, Path(os.devnull))
         self.model = OutageModel(attached.outage_s, f"the outage_s setting of {attached.name}")
         self.has_schema = False
+        self.stopped_units: dict[str, list[str]] = {}
+        """The units on each host that ``service_stop`` has stopped, including those that depend on its target."""
         self.load_options = IN_SCHEMA
         self.route_options: str | None = None
         self.route_refusal = ""

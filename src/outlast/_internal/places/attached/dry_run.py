@@ -8,10 +8,11 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
+from outlast._internal.base.config import DrillSpec
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.drill.faults.registry import fault
 from outlast._internal.drill.faults.targets import resolve
-from outlast._internal.drill.run.plan import PlannedInjection, step_rng
+from outlast._internal.drill.run.plan import PlannedInjection, make_plan, step_rng
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.safety import adapted
 from outlast._internal.places.attached.attachment import amended
@@ -20,19 +21,30 @@ from outlast._internal.places.attached.faults.guard import GuardedFault
 from outlast._internal.places.attached.faults.steps import actions_of
 from outlast._internal.places.attached.guarded import AttachedCluster, attached_cluster
 from outlast._internal.places.attached.machines import HERE
-from outlast._internal.places.attached.spec import GRANTS
+from outlast._internal.places.attached.spec import GRANTS, REBUILDS
+from outlast._internal.places.attached.tour_actions import may_diverge, spelled_out, tour_obstacle
 from outlast._internal.places.attached.watchdog_resets import reset_warnings
 from outlast._internal.results.history.history import means
 
 
-async def dry_run(cluster: Cluster, plan: Sequence[PlannedInjection], seed: int) -> list[str]:
+async def dry_run(
+    cluster: Cluster, plan: Sequence[PlannedInjection], seed: int, drill: DrillSpec | None = None
+) -> list[str]:
     """Return lines that describe each step with its current targets, and the permissions that are missing.
+
+    If ``drill`` is a step of the tour, the lines describe everything that it may do.
 
     Raises ConfigError if the cluster is not an attached one, and whatever preparing the faults raises.
     """
     if not isinstance(cluster, AttachedCluster):
         raise ConfigError("this option applies only to attached clusters", key="--dry-run")
-    needed = ["load"] + [step.fault if step.fault in GRANTS else f"faults={step.fault}" for step in plan]
+    needed = ["load"]
+    if drill and drill.tour:
+        if obstacle := tour_obstacle(drill, cluster.attached):
+            raise ConfigError(obstacle, file=f"drill {drill.name}", key="tour")
+        plan = make_plan(spelled_out(drill, cluster.attached))
+        needed += [REBUILDS] if may_diverge(drill.tour) else []
+    needed += [step.fault if step.fault in GRANTS else f"faults={step.fault}" for step in plan]
     missing = [grant for grant in dict.fromkeys(needed) if not cluster.attached.allows(grant)]
     cluster = attached_cluster(
         cluster.lab, cluster.spec, amended(cluster.attached, allow=[*cluster.attached.allow, *needed])

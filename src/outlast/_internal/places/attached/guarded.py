@@ -6,6 +6,7 @@ The modules that implement the rules are imported lazily, because most read-only
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Coroutine, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
@@ -16,12 +17,13 @@ from typing import TYPE_CHECKING, Any
 from psycopg.conninfo import conninfo_to_dict
 
 from outlast._internal.base.config.cluster import ClusterSpec
-from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.errors import ClusterError, HostError
 from outlast._internal.lab.hosts.base import Host, Lab, ProcessInfo
 from outlast._internal.lab.interfaces.base import ClusterView
 from outlast._internal.lab.interfaces.wait import wait_for_successor
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.managers import MOVE_TIMEOUT_S, PrimaryManager
+from outlast._internal.places.attached.markers import GuardedMarkers
 from outlast._internal.places.attached.platforms import PLATFORMS
 from outlast._internal.places.attached.spec import LOAD_NAME, AttachedSpec
 from outlast._internal.postgres.servers import process_watch
@@ -35,6 +37,7 @@ if TYPE_CHECKING:
     from outlast._internal.lab.interfaces.hops import StuckHop
     from outlast._internal.lab.interfaces.remote import CollectedLogs
     from outlast._internal.places.attached.host_logs import HostLogs
+    from outlast._internal.postgres.servers.markers import TableMarkers
 
 
 class AttachedCluster(AttachedServers):
@@ -90,6 +93,25 @@ class AttachedCluster(AttachedServers):
 
         return await stuck_on_path(self, self.entry_host)
 
+    async def holders_of(self, address: str) -> list[str]:
+        """Return the reachable hosts that have an address now."""
+        holders = []
+        for host in self.attached.hosts:
+            with contextlib.suppress(HostError):
+                if address in (await self.machines.state(host.name)).addresses:
+                    holders.append(host.name)
+        return holders
+
+    def markers(self) -> TableMarkers:
+        return GuardedMarkers(self)
+
+    async def start_services(self, host: str) -> None:
+        """Start the units that a fault has stopped. The cluster is not ready until they run."""
+        from outlast._internal.places.attached.units import HostUnits
+
+        if units := self.stopped_units.pop(host, []):
+            await HostUnits(self.attached, self.machines).start(host, units)
+
     async def awaits_operator(self, node: str) -> bool:
         return node in self.machines.left_down
 
@@ -104,8 +126,11 @@ class AttachedCluster(AttachedServers):
 
         Raises UnavailableError if the drill may not run at all.
         """
+        from outlast._internal.places.attached.refusals import check_tour_step
         from outlast._internal.places.attached.safety_limits import limited
 
+        if drill.tour:
+            check_tour_step(self, drill)
         return limited(drill, self.attached, self)
 
     async def within_limits(self, recordings: Path, work: Coroutine[Any, Any, None]) -> None:

@@ -10,14 +10,17 @@ from enum import StrEnum
 from outlast._internal.base.config import DrillSpec
 from outlast._internal.base.config.target_lists import split_targets
 from outlast._internal.base.documents import JSON
-from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.errors import ConfigError, UnavailableError, UnsuitableError
 from outlast._internal.drill.faults.process.process_signal import MANAGER, SERVER
 from outlast._internal.drill.run.permanent_faults import needs_restrictions
 from outlast._internal.drill.run.plan import PlannedInjection, make_plan
+from outlast._internal.drill.run.timeline_fit import check_timeline_fits
+from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.faults.network import check_partition
 from outlast._internal.places.attached.managers import NO_MANAGER
 from outlast._internal.places.attached.safety_limits import limited
-from outlast._internal.places.attached.spec import DCS_PROGRAMS, AttachedSpec
+from outlast._internal.places.attached.spec import DCS_PROGRAMS, REBUILDS, AttachedSpec
+from outlast._internal.places.attached.tour_actions import may_diverge, spelled_out, tour_obstacle
 
 
 class RefusalKind(StrEnum):
@@ -53,6 +56,22 @@ def drill_refusal(attached: AttachedSpec, drill: DrillSpec) -> DrillRefusal | No
     """
     refusals = list(_refusals(attached, drill))
     return min(refusals, key=lambda refusal: list(RefusalKind).index(refusal.kind), default=None)
+
+
+def check_tour_step(cluster: AttachedServers, drill: DrillSpec) -> None:
+    """Raise UnavailableError unless everything that a step of the tour may do is allowed and possible."""
+    attached = cluster.attached
+    if refusal := drill_refusal(attached, drill):
+        hint = f"to allow it, run outlast attach {attached.name} --allow {refusal.grant}"
+        raise UnavailableError(
+            f"cannot run {drill.name}: {refusal.reason}", hint=hint if refusal.grant else None
+        )
+    try:
+        check_timeline_fits(spelled_out(drill, attached), cluster, None)
+    except UnsuitableError as error:
+        raise UnsuitableError(
+            error.reason, file=f"drill {drill.name}", key="tour", hint=error.hint
+        ) from error
 
 
 def shared_refusal(attached: AttachedSpec, host: str, program: str | None) -> DrillRefusal | None:
@@ -94,14 +113,18 @@ def quorum_loss(attached: AttachedSpec, down: int) -> str:
 
 
 def _refusals(attached: AttachedSpec, drill: DrillSpec) -> Iterator[DrillRefusal]:
-    plan = make_plan(drill)
+    plan = make_plan(spelled_out(drill, attached))
+    if reason := tour_obstacle(drill, attached):
+        yield DrillRefusal(RefusalKind.NOT_OFFERED, reason)
     if key := needs_restrictions(drill):
         yield DrillRefusal(RefusalKind.NOT_OFFERED, f"{key} is not supported on an attached cluster")
     for step in plan:
         if reason := _not_offered(attached, step):
             yield DrillRefusal(RefusalKind.NOT_OFFERED, reason)
             return
-    grants = (step.fault if step.fault == "switchover" else f"faults={step.fault}" for step in plan)
+    grants = [step.fault if step.fault == "switchover" else f"faults={step.fault}" for step in plan]
+    if drill.tour and may_diverge(drill.tour):
+        grants.append(REBUILDS)
     for grant in ("load", *grants):
         if not attached.allows(grant):
             yield DrillRefusal(RefusalKind.PERMISSION, f"{grant} has not been allowed", grant)

@@ -72,7 +72,7 @@ OTHER_WRITERS: Final = "other-writers"
 """The permission to run an assessment although other clients write to the cluster."""
 
 REBUILDS: Final = "rebuilds"
-"""The permission to test failures after which a known Patroni bug can force a rebuild of the standbys."""
+"""The permission to let nodes diverge, in the tour or through a known Patroni bug. They may then need a rebuild."""
 
 PERMISSIONS: Final = (
     f"{', '.join(GRANTS)}, faults=NAME, {ALL_FAULTS}, shared=HOST, {OTHER_WRITERS}, {REBUILDS}"

@@ -18,8 +18,8 @@ _BOOT_TARGET: Final = "multi-user.target"
 class HostUnits:
     """Queries the systemd units of an attached cluster's hosts, and plans the steps that start or stop them.
 
-    The queries go through Outlast's agent process on each machine, and change nothing there. A failed query raises
-    HostError.
+    The queries go through Outlast's agent process on each machine. Only ``start`` changes anything there. A failed
+    query raises HostError.
     """
 
     def __init__(self, attached: AttachedSpec, machines: Machines) -> None:
@@ -53,6 +53,11 @@ class HostUnits:
         agent, timeout_s = await self._machines.agent(host), self._attached.command_timeout_s
         encoded = await agent.ask("output_of", timeout_s, argv=argv, timeout_s=timeout_s)
         return base64.b64decode(encoded).decode(errors="replace")
+
+    async def start(self, host: str, units: list[str]) -> None:
+        """Start units without waiting for them. ``absent`` reports them until they run."""
+        await self.output(host, "systemctl", "--no-block", "start", "--", *units)
+        self._machines.owed[host] = units
 
     async def show(self, host: str, properties: str, units: Collection[str]) -> list[str]:
         """Return the values of the units' systemd properties, split at whitespace."""

@@ -43,6 +43,12 @@ def with_tour(catalog: FailureCatalog) -> list[FailureMode]:
     return [first, *steps, *others]
 
 
+def takeover_duties(nodes: Sequence[str], primary: str, successor: str) -> list[tuple[str, str]]:
+    """Return the nodes' duties in a takeover, each with its node."""
+    followers = [(node, FOLLOWS) for node in nodes if node not in (primary, successor)]
+    return [(successor, TAKES_OVER), (primary, REJOINS), (primary, LOSS_SURVIVED), *followers]
+
+
 class _TourPlan:
     def __init__(self, catalog: FailureCatalog) -> None:
         self._catalog, self._spec, self._common = catalog, catalog.spec, catalog.tour_step()
@@ -93,8 +99,7 @@ class _TourPlan:
             yield self._takeover(self._first, self._ring[1], leader, suffix=f"-by-{leader}")
 
     def _takeover(self, primary: str, successor: str, leader: str, suffix: str = "") -> FailureMode:
-        duties = [(successor, TAKES_OVER), (primary, REJOINS), (primary, LOSS_SURVIVED)]
-        duties += [(node, FOLLOWS) for node in self._nodes if node not in (primary, successor)]
+        duties = takeover_duties(self._nodes, primary, successor)
         for carrier in self._common.carriers:
             if carrier.needs_majority and leader:
                 duties.append((leader, fails_over(carrier.program)))

@@ -12,8 +12,8 @@ from outlast._internal.base.wording import joined
 from outlast._internal.drill.run.injections import OpenInjection
 from outlast._internal.drill.run.tour.proofs import StepEndedError, StepProofs
 from outlast._internal.lab.interfaces.base import Killable
-from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts
-from outlast._internal.results.history.coverage import HostDuty, hands_over, serves
+from outlast._internal.lab.interfaces.tour import StartsServices
+from outlast._internal.results.history.coverage import HostDuty, fails_over, hands_over, serves
 
 _ELECTION_S: Final = 8.0
 """How long an instance that is left alone needs to elect itself."""
@@ -35,7 +35,10 @@ async def make_leader(proofs: StepProofs, carrier: WriteCarrier, host: str) -> N
     """See to it that a host's proxy leads the others once the primary is lost."""
     primary, holders = await proofs.primary(), await proofs.holders_of(carrier.address)
     likely = next(other for other in (*holders, *carrier.hosts) if other != primary)
-    if likely != host and not proofs.step.is_cautious:
+    if proofs.step.is_cautious:
+        reason = f"{host} is sure to lead only after several other instances were down together"
+        proofs.record(HostDuty(host, fails_over(carrier.program), reason=reason, is_testable=False))
+    elif likely != host:
         await _Instances(proofs, carrier, primary).elect(host)
 
 
@@ -178,8 +181,13 @@ class _Instances:
         """Record the duties that this order of stops could not reach."""
         proofs, carrier = self._proofs, self._carrier
         seen = {(duty.host, duty.duty) for duty in proofs.duties}
+        duties = [serves(carrier.program), hands_over(carrier.program)]
+        if carrier.address:
+            duties += [
+                serves(other.program) for other in proofs.step.carriers if other.address == carrier.address
+            ]
         for host in carrier.hosts:
-            for duty in (serves(carrier.program), hands_over(carrier.program)):
+            for duty in duties:
                 if (host, duty) not in seen:
                     reason = f"{host} carries the writes only while several other hosts are down"
                     proofs.record(HostDuty(host, duty, reason=reason, is_testable=False))
@@ -205,15 +213,17 @@ class _Instances:
     async def _stop(self, hosts: Sequence[str], program: str) -> None:
         self._proofs.check_may_go_on()
         faults = self._proofs.faults
+        stopped = [(*stop.injection.targets, stop.injection.params["process"]) for stop in self._stops]
         for host in hosts:
-            if await self._runs(host, program):  # a unit may have stopped together with one that it requires
+            # A unit may have stopped together with one that it requires.
+            if (host, program) not in stopped and await self._runs(host, program):
                 self._stops.append(await faults.start("service_stop", [host], process=program))
 
     async def _heal(self) -> None:
         cluster, stops, self._stops = self._proofs.cluster, self._stops, []
         for stop in stops:
             await self._proofs.faults.heal(stop)
-        if isinstance(cluster, HasSealedHosts):
+        if isinstance(cluster, StartsServices):
             for host in {stop.injection.targets[0] for stop in stops}:
                 await cluster.start_services(host)
 

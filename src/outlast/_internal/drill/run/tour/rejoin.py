@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Final
 
 from outlast._internal.base.clock import now_ns
@@ -27,6 +28,8 @@ async def prove_return(
     hosts, since_ns = fault.injection.targets, now_ns()
     has_diverged = own_marker is not None and not await proofs.markers.is_on(primary, own_marker)
     await proofs.faults.heal(fault)
+    if await _is_left_to_operator(proofs, hosts):
+        return
     rejoined = [await _rejoin(proofs, host, primary, has_diverged=has_diverged) for host in hosts]
     if proofs.runbook and all(rejoined):
         await proofs.runbook.set_attached([*hosts, *proofs.detached], on=True)
@@ -55,6 +58,17 @@ async def prove_return(
     raise StepEndedError("the clients cannot write")
 
 
+async def _is_left_to_operator(proofs: StepProofs, hosts: Sequence[str]) -> bool:
+    """Return whether a node stays down by design, on a cluster where Outlast may not act as the operator."""
+    if proofs.runbook or not isinstance(proofs.cluster, LeavesNodesDown):
+        return False
+    waiting = [host for host in hosts if await proofs.cluster.awaits_operator(host)]
+    for host in waiting:
+        reason = f"only your operator may bring {host} back"
+        proofs.record(HostDuty(host, REJOINS, reason=reason, is_testable=False))
+    return bool(waiting)
+
+
 async def _rejoin(proofs: StepProofs, host: str, primary: str, *, has_diverged: bool) -> HostDuty | None:
     """Wait until a host's server replays a new write. Return what that proves, or None after recording a failure."""
     cluster, since_ns = proofs.cluster, now_ns()
@@ -75,6 +89,8 @@ async def _rejoin(proofs: StepProofs, host: str, primary: str, *, has_diverged: 
         return None
     if proofs.step.kind == "takeover" and not has_diverged:
         reason = f"{host} came back, but it had not diverged"
+        if proofs.step.divergence_obstacle:
+            reason = f"{host} came back, but was not made to diverge: {proofs.step.divergence_obstacle}"
         return HostDuty(host, REJOINS, reason=reason, is_testable=proofs.step.diverges)
     reason = f"{host} replayed a new write of {primary} {how}"
     if label:
@@ -84,10 +100,7 @@ async def _rejoin(proofs: StepProofs, host: str, primary: str, *, has_diverged: 
 
 async def _rebuild(proofs: StepProofs, node: str, primary: str) -> str:
     """Do the operator's job, and return why that failed, or ""."""
-    if proofs.runbook is None:
-        reason = f"only your operator may bring {node} back"
-        proofs.record(HostDuty(node, REJOINS, reason=reason, is_testable=False))
-        raise StepEndedError(reason)
+    assert proofs.runbook is not None
     try:
         await proofs.runbook.rebuild(node, primary)
     except ClusterError as error:

@@ -12,6 +12,8 @@ from outlast._internal.drill.run.injections import OpenInjection
 from outlast._internal.drill.run.tour.proofs import StepEndedError, StepProofs
 
 _ARRIVAL_S: Final = 3.0
+_SENDER_TIMEOUT_S: Final = 60.0
+"""The default wal_sender_timeout. On a user's cluster, Outlast may lack the right to end a connection sooner."""
 _AWAITED: Final = ("sync", "quorum")
 
 
@@ -38,7 +40,7 @@ async def settle(proofs: StepProofs) -> None:
         return
 
     async def unprotected() -> str:
-        if proofs.cluster.spec.sync == "off" or await _awaited(proofs):
+        if proofs.cluster.spec.sync == "off" or await _awaited(proofs) or await _is_sync_hidden(proofs):
             return ""
         proofs.moved_ns = now_ns()
         return "no standby is synchronous"
@@ -53,6 +55,10 @@ async def make_synchronous(proofs: StepProofs, primary: str, node: str) -> bool:
     """Cut the other standbys off until the manager makes a node synchronous. Return whether it stays so."""
     others = [other for other in proofs.nodes if other not in (primary, node)]
     if others and node not in await _awaited(proofs):
+        if await _is_sync_hidden(proofs):
+            raise StepEndedError(
+                "Outlast cannot see which standby is synchronous; grant pg_monitor to its login"
+            )
         began_ns = now_ns()
         async with proofs.faults.replication_cut(primary, others) as cut:
             marker = await proofs.markers.write(primary)
@@ -65,7 +71,8 @@ async def make_synchronous(proofs: StepProofs, primary: str, node: str) -> bool:
                 await proofs.markers.disconnect_lagging(primary, marker)
                 return "it is not synchronous"
 
-            await proofs.wait(passed_over, proofs.step.settle_s * (1 + len(others)))
+            timeout_s = proofs.step.settle_s * (1 + len(others))
+            await proofs.wait(passed_over, timeout_s + (_SENDER_TIMEOUT_S if proofs.step.is_cautious else 0))
         proofs.faults.note_pause(cut, began_ns, now_ns())
         proofs.moved_ns = now_ns()
         await settle(proofs)
@@ -91,7 +98,10 @@ async def lose_primary(proofs: StepProofs, primary: str, successor: str) -> Lost
             uncut = [successor] if lags else [successor, *others]
             await preparations.enter_async_context(faults.replication_cut(primary, uncut))
             marker = await markers.write(primary)
-        fault = await faults.start(faults.planned.fault, [primary], **faults.planned.params)
+        if step.kind == "takeover":
+            fault = await faults.start(faults.planned.fault, [primary], **faults.planned.params)
+        else:
+            fault = await faults.start("host_power_off", [primary])
         at_ns = faults.record(fault).started_ns
         faults.note_pause(fault, paused_ns, at_ns)
     return LostPrimary(primary, fault, at_ns, marker, is_decided)
@@ -110,7 +120,7 @@ async def _prepare_election(proofs: StepProofs, primary: str, successor: str, ot
             await asyncio.sleep(proofs.step.settle_s)
     if await proofs.downtime_s(now_ns()) is None:
         raise StepEndedError("the clients cannot write")
-    return lags and bool(others)
+    return lags and bool(others) and (proofs.step.diverges or not proofs.step.is_cautious)
 
 
 async def _receives_write(proofs: StepProofs, primary: str, node: str) -> bool:
@@ -120,6 +130,11 @@ async def _receives_write(proofs: StepProofs, primary: str, node: str) -> bool:
         return "" if await proofs.markers.is_on(node, marker) else "it lacks the marker"
 
     return not await proofs.wait(lacking, _ARRIVAL_S)
+
+
+async def _is_sync_hidden(proofs: StepProofs) -> bool:
+    view = await proofs.cluster.view()
+    return view.ready and not any(node.sync for node in view.nodes)
 
 
 async def _awaited(proofs: StepProofs) -> list[str]:

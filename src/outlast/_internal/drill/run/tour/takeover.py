@@ -98,6 +98,8 @@ async def _judge_leader(proofs: StepProofs, trouble: str, since_ns: int) -> None
 
 async def _fail_over(proofs: StepProofs, primary: str, successor: str) -> LostPrimary:
     lost = await lose_primary(proofs, primary, successor)
+    if lost.fault.injection.fault != "host_power_off":
+        await _elected(proofs, lost)  # until then, the old primary may still commit
     downtime_s = await proofs.downtime_s(lost.at_ns)
     elected = await _elected(proofs, lost)
     if downtime_s is None and elected:

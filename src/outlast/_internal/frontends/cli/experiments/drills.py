@@ -301,7 +301,7 @@ async def _dry_run(names: Sequence[str], options: DrillOptions, overrides: Seque
             replace(options, lab=cluster.lab.name),
             with_program(name, _given_program(), options.setup, overrides, options.http),
         )
-        lines += await dry_run(cluster, planned.plan, options.seed)
+        lines += await dry_run(cluster, planned.plan, options.seed, planned.drill)
     if options.as_json:
         print_json({"lab": cluster.lab.name, "dry_run": list(lines)})
     else:

@@ -26,6 +26,7 @@ from outlast._internal.places.attached.containers.programs import patronictl_com
 from outlast._internal.places.attached.guarded import AttachedCluster
 from outlast._internal.places.attached.session import SCHEMA_NOTE, session
 from outlast._internal.places.attached.spec import AttachedSpec
+from outlast._internal.postgres.servers.markers import TableMarkers
 from outlast._internal.postgres.servers.remote_probe import ProbedServer
 from outlast._internal.results.history.rule_settings import RULE_SETTINGS
 
@@ -104,11 +105,19 @@ class ScratchCluster(AttachedCluster):
         """Return the host that holds the first address in the clients' connection string, or None."""
         clients = conninfo_to_dict(self.attached.clients)
         address = str(clients.get("hostaddr") or clients["host"]).partition(",")[0]
+        return next(iter(await self.holders_of(address)), None)
+
+    async def holders_of(self, address: str) -> list[str]:
+        holders = []
         for host, container in self.containers.containers.items():
-            routes = await self.containers.control.read(container.name, "/proc/1/net/fib_trie")
-            if address in "".join(routes.values()).split():
-                return host
-        return None
+            if await self.containers.state(host) == "running":
+                routes = await self.containers.control.read(container.name, "/proc/1/net/fib_trie")
+                if address in "".join(routes.values()).split():
+                    holders.append(host)
+        return holders
+
+    def markers(self) -> TableMarkers:
+        return TableMarkers(self, self.spec)
 
     async def awaits_operator(self, node: str) -> bool:
         return await self.containers.awaits_operator(node, self)

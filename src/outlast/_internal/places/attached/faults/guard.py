@@ -129,7 +129,12 @@ class GuardedFault(Fault):
         needs_failover = self.name == "switchover" or (self._breaks and view.primary in targets)
         if needs_failover and await observe_once(self._cluster):
             view = await cluster.view()
+        # The tour cuts off the primary's WAL in stages, and then takes the primary down. The standbys were proved
+        # before the first cut, and have missed only markers since.
+        is_later_stage = self._cluster.is_load_paused and set(targets) <= set(self._cluster.machines.broken)
         unhealthy = [node.name for node in view.nodes if not node.healthy]
+        if is_later_stage:
+            unhealthy = [name for name in unhealthy if view.node(name).state == "unreachable"]
         if self._breaks:
             self._hold_quorum(targets, unhealthy)
         await self._verify(targets)
@@ -141,7 +146,8 @@ class GuardedFault(Fault):
         if self._breaks and injection.targets != targets:  # the fault also hits co-located nodes
             self._hold_quorum(injection.targets, unhealthy)
             await self._verify(injection.targets)
-        await self._require_candidate(injection, view)
+        if not is_later_stage:
+            await self._require_candidate(injection, view)
         return injection
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
@@ -210,6 +216,9 @@ class GuardedFault(Fault):
             promotes=needs_survivor or self.name == "switchover",
             loses_host=self._breaks and not self.name.startswith(("process_", "service_")),
         )
+        held_back = targets.union(split_targets(str(injection.params.get("peers", "all"))))
+        if self._cluster.is_load_paused and any(node.name not in held_back for node in view.nodes):
+            targets = held_back  # the successor that the tour has chosen must be able to take over
         named = injection.params.get("to") if self.name == "switchover" else None
         if reason := found.refusal(None if named is None else str(named), targets if needs_survivor else ()):
             raise NoCandidateError(f"cannot inject the fault {self.name}: {reason}", hint=found.hint)

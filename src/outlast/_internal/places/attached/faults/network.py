@@ -171,9 +171,9 @@ class RemotePartition(SteppedFault):
 
 def check_partition(params: Mapping[str, JSON]) -> None:
     """Raise ConfigError if a partition's options would need firewall rules on machines other than its targets."""
-    if params["peers"] != "all":
+    if params["peers"] != "all" and params["kind"] != "replication-only":
         raise ConfigError(
-            "the peers parameter is not supported for a partition of an attached cluster",
+            "on an attached cluster, the peers parameter of a partition requires kind=replication-only",
             hint="use net_blackhole to cut off specific peers",
         )
     if params["clients"] != "none" or params["kind"] in ("halves", "majority-ring"):
@@ -192,6 +192,9 @@ def cut_rules(cluster: Cluster, injection: Injection, dcs: tuple[str, ...]) -> l
     check_partition(params)
     nodes = tuple(node.name for node in cluster.spec.nodes)
     hosts = Hosts(nodes, dcs, tuple(name for name in cluster.lab.hosts if name not in nodes), ())
+    if params["peers"] != "all":
+        peers = tuple(peer for peer in far_ends(cluster, str(params["peers"])) if peer not in targets)
+        return around(targets, peers, "both", CUT, hosts.ports(str(params["kind"])))
     return partition(hosts, targets, str(params["kind"]), "none", random.Random(0))
 
 

@@ -46,7 +46,7 @@ class UnitStop(SteppedFault):
             if refusal := shared_refusal(self.attached, target, other):
                 raise HostError(f"{units[other]} requires {unit}, so {refusal.reason}")
         action = MachineAction(target, self.units.steps("stop", [unit]), self.units.steps("start", [unit]))
-        action.before["unit"] = unit
+        action.before = {"unit": unit, "stopped": stopped}
         action.afterwards = self.units.steps("start", stopped[1:])
         # Kill a pooler after DRAIN_S, because it may wait forever for the workload's clients to disconnect.
         if program in POOLERS:
@@ -57,6 +57,8 @@ class UnitStop(SteppedFault):
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Stop the unit, and wait up to ``SHUTDOWN_S`` until it has stopped."""
         await super().act(cluster, injection)
+        for action in actions_of(injection):
+            self.cluster.stopped_units.setdefault(action.machine, []).extend(action.before["stopped"])
 
         async def unmet() -> str:
             for action in actions_of(injection):
