@@ -24,7 +24,7 @@ billing = host=127.0.0.1 dbname=ledger
 app_db1 = host=db1 dbname=appdb
 """
 RULES = """\
-    - host all alice 10.1.0.0/16 ldap ldapprefix=cn=
+    - host all alice 10.1.0.0/16 ident
     - host all office 10.2.0.0/16 scram-sha-256
     - host stock loader 192.0.2.0/24 scram-sha-256
 """
