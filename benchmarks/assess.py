@@ -75,11 +75,9 @@ class Measured:
 
 def cases() -> list[Case]:
     """Return the cases. Raises ConfigError for a variable that cannot be used."""
-    rounds, peer = os.environ.get(ROUNDS, "3"), os.environ.get(PEER)
+    rounds, peer = os.environ.get(ROUNDS, "3"), peer_program()
     if not rounds.isdecimal() or int(rounds) < 1:
         raise ConfigError("must be a positive number", key=ROUNDS)
-    if peer and shutil.which(peer) is None:
-        raise ConfigError(f"{peer} is not an executable", key=PEER)
     options = [f"--only={only}"] if (only := os.environ.get(ONLY)) else []
     if peer and options:
         raise ConfigError(f"cannot be combined with {PEER}, which may lack --only", key=ONLY)
@@ -92,6 +90,14 @@ def cases() -> list[Case]:
     if os.environ.get("OUTLAST_BENCH_SERIAL") != "0":
         found += _against_serial(whole, options)
     return found or list(_compared(whole, [], None))
+
+
+def peer_program() -> str | None:
+    """Return the ``outlast`` executable to compare with, if there is one. Raises ConfigError."""
+    peer = os.environ.get(PEER)
+    if peer and shutil.which(peer) is None:
+        raise ConfigError(f"{peer} is not an executable", key=PEER)
+    return peer
 
 
 def _against_peer(whole: Sequence[Measured], theirs: Sequence[Measured], peer: str) -> Iterator[Case]:

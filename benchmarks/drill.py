@@ -1,7 +1,8 @@
 """``bench drill``: what one drill costs, beyond the outage that it measures.
 
 The drill is ``outlast drill primary-power-off --profile fast``, run as a user runs it, from the start of the command to
-its exit. CPU time is the whole machine's, so keep the machine quiet. Each figure is the median of three runs.
+its exit. CPU time is the whole machine's, so keep the machine quiet. Each figure is the median of three runs. If
+OUTLAST_BENCH_PEER names another ``outlast`` executable, the two take turns, and their CPU times are compared.
 """
 
 from __future__ import annotations
@@ -11,16 +12,16 @@ import json
 import os
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 import psutil
 
+from benchmarks.assess import OWN_PROGRAM, peer_program
 from benchmarks.case import Case
 from benchmarks.machine import clocks
 from outlast._internal.base.errors import HarnessError
@@ -53,9 +54,16 @@ class DrillCost:
 
 def cases(runs: int = RUNS) -> list[Case]:
     """Return the cases; about two minutes."""
-    costs = [_run() for _ in range(runs)]
+    peer, costs, peer_cpu_s = peer_program(), [], []
+    for _ in range(runs):
+        costs.append(_run(OWN_PROGRAM))
+        if peer:
+            peer_cpu_s.append(_run([peer]).cpu_s)
+    cpu_s = statistics.median(cost.cpu_s for cost in costs)
     return [
-        Case("total CPU time of the machine", statistics.median(cost.cpu_s for cost in costs), "s"),
+        Case(
+            "total CPU time of the machine", cpu_s, "s", statistics.median(peer_cpu_s) if peer else None, peer
+        ),
         Case("Outlast's own share", statistics.median(100 * cost.own_s / cost.cpu_s for cost in costs), "%"),
         Case(
             "waiting for the failover",
@@ -71,14 +79,9 @@ def cases(runs: int = RUNS) -> list[Case]:
     ]
 
 
-def _run() -> DrillCost:
+def _run(program: Sequence[str]) -> DrillCost:
     """Run the drill once. Raises HarnessError unless it passes, because the cost of a failed run is not comparable."""
-    command = [
-        sys.executable,
-        "-c",
-        "from outlast._internal.frontends.cli.main import main; main()",
-        *ARGUMENTS,
-    ]
+    command = [*program, *ARGUMENTS]
     with tempfile.TemporaryDirectory() as runs, tempfile.TemporaryFile() as out:
         others, before = set(psutil.pids()), clocks()
         own_s: dict[int, float] = {}

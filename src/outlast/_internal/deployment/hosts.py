@@ -58,6 +58,10 @@ class HostFile:
     is_read: bool = True
     original: bytes | None = None
 
+    def __deepcopy__(self, _memo: object) -> HostFile:
+        """Return the file itself. It is immutable, and stacks are copied often."""
+        return self
+
     @property
     def written_content(self) -> bytes:
         """``original`` if it is set, or else ``content``."""

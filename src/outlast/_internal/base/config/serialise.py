@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, cast
 
-from pydantic import JsonValue, TypeAdapter
+from pydantic import JsonValue
 
 from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.config.validate import adapter_for
 
 if TYPE_CHECKING:
     from _typeshed import DataclassInstance
@@ -22,7 +23,7 @@ def to_document(spec: DataclassInstance) -> dict[str, JsonValue]:
     Default values are included, so that a stored run keeps its settings after a default has changed.
     """
     exclude = {"nodes": _PORT, "dcs": _PORT, "services": _PORT} if isinstance(spec, ClusterSpec) else None
-    document: dict[str, JsonValue] = TypeAdapter(type(spec)).dump_python(
+    document: dict[str, JsonValue] = adapter_for(type(spec)).dump_python(
         spec, mode="json", by_alias=True, exclude=exclude
     )
     if isinstance(spec, ClusterSpec):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Iterator
-from typing import TypeVar, get_args
+from typing import Any, Final, TypeVar, get_args
 
 from pydantic import TypeAdapter, ValidationError
 from pydantic.fields import FieldInfo
@@ -19,6 +19,18 @@ from outlast._internal.base.errors import ConfigError
 Model = TypeVar("Model")
 
 
+_ADAPTERS: Final[dict[type, TypeAdapter[Any]]] = {}
+
+
+def adapter_for(kind: type[Model]) -> TypeAdapter[Model]:
+    """Return a type's validator and serialiser. They are built once, because that takes far longer than using them."""
+    if kind not in _ADAPTERS:
+        adapter = TypeAdapter(kind)
+        adapter.rebuild()
+        _ADAPTERS[kind] = adapter
+    return _ADAPTERS[kind]
+
+
 def validate(kind: type[Model], document: Document, *, context: str | None = None) -> Model:
     """Return the model that a document describes. A top-level key without a value takes its default.
 
@@ -26,7 +38,7 @@ def validate(kind: type[Model], document: Document, *, context: str | None = Non
     """
     data = {key: value for key, value in document.data.items() if value is not None}
     try:
-        return TypeAdapter(kind).validate_python(data, by_alias=True, by_name=False, context=context)
+        return adapter_for(kind).validate_python(data, by_alias=True, by_name=False, context=context)
     except ValidationError as error:
         faults = [_Fault(detail, kind) for detail in error.errors(include_url=False)]
         first = min(faults, key=lambda fault: document.place(fault.path).line or 0)

@@ -114,6 +114,7 @@ class PatroniDeployment:
     addresses: AddressBook
     loose_variables: Collection[str] = ()
     container_variables: Mapping[str, Sequence[Sequence[FileSetting]]] = field(default_factory=dict)
+    _parameters_by_host: dict[str, FileSettings] = field(default_factory=dict, init=False, repr=False)
 
     @cached_property
     def members(self) -> dict[str, PatroniLocalConfig]:
@@ -143,8 +144,10 @@ class PatroniDeployment:
 
     def parameters_on(self, patroni: HostService) -> FileSettings:
         """Return the parameters of a member's PostgreSQL."""
-        section = self.members[patroni.host.name].postgresql(self.dynamic)
-        return _parameters(section, _server_files(patroni, section))
+        if (host := patroni.host.name) not in self._parameters_by_host:
+            section = self.members[host].postgresql(self.dynamic)
+            self._parameters_by_host[host] = _parameters(section, _server_files(patroni, section))
+        return self._parameters_by_host[host]
 
     def uses_watchdog(self, patroni: HostService) -> bool:
         """Return whether a member's host has a watchdog that its Patroni arms."""

@@ -11,13 +11,14 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from pydantic import TypeAdapter, ValidationError
+from pydantic import ValidationError
 
 import outlast
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config.document import read_document
 from outlast._internal.base.config.stored import stored_cluster
 from outlast._internal.base.config.traits import traits_of
+from outlast._internal.base.config.validate import adapter_for
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.secrets import redacted_log
@@ -212,7 +213,7 @@ def _read(path: Path) -> CauseFile:
     An invalid file is skipped with a warning, because a run can be checked without rules.
     """
     try:
-        return TypeAdapter(CauseFile).validate_python(_data(path))
+        return adapter_for(CauseFile).validate_python(_data(path))
     except ConfigError as error:
         problem = error.message
     except ValidationError as error:

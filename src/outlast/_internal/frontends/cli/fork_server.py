@@ -26,6 +26,8 @@ from typing import Final, NoReturn
 os.environ["OPENBLAS_NUM_THREADS"] = "1"
 
 from outlast._internal.base import timeout_scaling
+from outlast._internal.base.config import ClusterSpec, DrillSpec
+from outlast._internal.base.config.validate import adapter_for
 from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.polling import SAVES_CPU
 from outlast._internal.drill.run.kept_lab import KEPT_LAB
@@ -43,6 +45,7 @@ _MODULES: Final = (
     "outlast._internal.results.checkers.checks",
     "outlast._internal.postgres.clients.sql_load",
     "outlast._internal.postgres.clients.sql_final_read",
+    "outlast._internal.postgres.clients.connection_probe",
     "numpy.ma",
 )
 _REAP_S: Final = 0.2
@@ -54,6 +57,8 @@ def _warm_up(systems: list[str]) -> None:
 
     for module in _MODULES:
         import_module(module)
+    for model in (ClusterSpec, DrillSpec):
+        adapter_for(model)
     for name in systems:
         rules_of(name)
         system(name).warm_up_for_forks()

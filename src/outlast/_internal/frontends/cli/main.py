@@ -162,6 +162,8 @@ def outlast_command() -> None:
 
 def main() -> None:
     """Run the command line, and exit with the code of its verdict or error."""
+    # Without this, numpy's idle BLAS threads spin for a tenth of a second on every core.
+    os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")
     code = run(sys.argv[1:])
     gc.freeze()  # skips the collection at exit, because the kernel frees the memory anyway
     sys.exit(code)

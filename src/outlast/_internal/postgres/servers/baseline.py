@@ -7,10 +7,10 @@ repaired, because creating a new lab is the only repair that is always correct.
 from __future__ import annotations
 
 import asyncio
-import contextlib
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, Final
+from functools import partial
+from typing import Any, Final, TypeVar
 
 import psycopg
 
@@ -19,6 +19,7 @@ from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.clusters.health import wait_until_healthy
 from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.lab.interfaces.kept_probes import probe
 from outlast._internal.postgres.own_data.section import DATA
 from outlast._internal.postgres.own_data.source import stamp
 from outlast._internal.postgres.servers.views import REPLAY_PAUSED, Connection, fetch_within, within
@@ -26,6 +27,7 @@ from outlast._internal.postgres.servers.views import REPLAY_PAUSED, Connection, 
 QUERY_TIMEOUT_S: Final = 5.0
 HEALTHY_TIMEOUT_S: Final = 30.0
 
+T = TypeVar("T")
 Rows = frozenset[tuple[Any, ...]]
 
 # 16384 is FirstNormalObjectId: everything below it belongs to PostgreSQL itself.
@@ -133,8 +135,13 @@ async def return_to(baseline: Baseline, cluster: Cluster, *, same_primary: bool)
     created = sorted(await _rows(cluster, primary, _OBJECTS) - baseline.objects)
     if created:
         drops = "".join(f"DROP {kind} IF EXISTS {identity} CASCADE;" for kind, identity in created)
-        async with _connected(cluster, primary) as connection:
-            await within(connection, connection.execute(drops.encode()), scaled(QUERY_TIMEOUT_S))
+        await _ask(
+            cluster,
+            primary,
+            lambda connection: within(
+                connection, connection.execute(drops.encode()), scaled(QUERY_TIMEOUT_S)
+            ),
+        )
     await wait_until_healthy(cluster, HEALTHY_TIMEOUT_S)
     for place, rows in (await _facts(cluster, primary)).items():
         if changed := rows ^ baseline.facts[place]:
@@ -160,18 +167,17 @@ async def _facts(cluster: Cluster, primary: str) -> dict[str, Rows]:
 
 
 async def _rows(cluster: Cluster, node: str, query: str) -> Rows:
-    async with _connected(cluster, node) as connection:
-        return frozenset(await fetch_within(connection, query, scaled(QUERY_TIMEOUT_S)))
+    fetch = partial(fetch_within, query=query, timeout_s=scaled(QUERY_TIMEOUT_S))
+    return frozenset(await _ask(cluster, node, fetch))
 
 
-@contextlib.asynccontextmanager
-async def _connected(cluster: Cluster, node: str) -> AsyncIterator[Connection]:
-    """Yield a connection to the application's database. Any error on it is raised as ClusterError."""
+async def _ask(cluster: Cluster, node: str, ask: Callable[[Connection], Awaitable[T]]) -> T:
+    """Call ``ask`` with a connection to the application's database. Any error is raised as ClusterError."""
     if not isinstance(cluster, HasServers):
         raise ClusterError("cannot reset the data: the cluster has no PostgreSQL servers")
     try:
         database, timeout_s = cluster.spec.database, scaled(QUERY_TIMEOUT_S)
-        async with await cluster.connect(node, database=database, timeout_s=timeout_s) as connection:
-            yield connection
+        connect = partial(cluster.connect, node, database=database, timeout_s=timeout_s)
+        return await probe((cluster.lab.folder, node, database), connect, ask, psycopg.Error)
     except (psycopg.Error, OSError, TimeoutError) as error:
         raise ClusterError(f"cannot read or reset {node}: {str(error).strip()}") from error

@@ -40,6 +40,8 @@ T = TypeVar("T")
 
 RECONNECT_S: Final = 0.2
 LAGS_EVERY_NS: Final = NS_PER_S // 2
+_CASCADES_EVERY_NS: Final = 3 * NS_PER_S
+"""How often a standby that has no standbys of its own is asked whether it has gained one."""
 SAMPLE_TIMEOUT_S: Final = 1.0
 LOOK_TIMEOUT_S: Final = 2.0
 CLOCK_TIMEOUT_S: Final = 5.0
@@ -157,6 +159,8 @@ class ProbedServers(ABC):
             async with asyncio.timeout(timeout_s), contextlib.AsyncExitStack() as stack:
                 connection = await self.connect(node)
                 stack.push_async_callback(connection.close)
+                if self._prepares_probes:
+                    connection.prepare_threshold = 1
                 ((first,),) = await fetch_within(connection, query, scaled(LOOK_TIMEOUT_S))
                 while first is not None:
                     await asyncio.sleep(_WATCH_EVERY_S)
@@ -181,26 +185,28 @@ async def _sample(node: str, connection: Connection, sink: ObservationSink, comm
         commit = ""  # This role cannot read pg_file_settings, so assume PostgreSQL's default.
     synced = await _text(connection, views.FSYNC) != "off"
     is_shown = await within(connection, sees_replication(connection), SAMPLE_TIMEOUT_S)
-    lags_ns = 0
+    lags_ns, has_standbys = 0, False
     while True:
         asked_ns = now_ns()
         seen = await within(connection, views.server_view(connection), SAMPLE_TIMEOUT_S)
         sink.note_latency(seconds_between(asked_ns, now_ns()))
-        if not is_shown:
-            seen = await within(connection, with_marked_timeline(connection, seen), SAMPLE_TIMEOUT_S)
         role, waits = "standby", ""
         if not seen.in_recovery:
-            names = await _text(connection, views.STANDBY_NAMES)
-            role, waits = "primary", durability(commit, names)
+            role, waits = "primary", durability(commit, seen.standby_names)
+        if not is_shown:
+            seen = await within(connection, with_marked_timeline(connection, seen), SAMPLE_TIMEOUT_S)
         state = NO_POSITION if _refuses_position(connection) else "running"
         sink.note(
             NodeObservation(
                 now_ns(), node, "node", role, seen.timeline, seen.lsn, state, waits, synced=synced
             )
         )
-        if is_shown and now_ns() >= lags_ns:  # Lag that this user cannot see must not be recorded as zero.
-            lags_ns = now_ns() + LAGS_EVERY_NS
-            for standby in await within(connection, views.standby_views(connection), SAMPLE_TIMEOUT_S):
+        every_ns = _CASCADES_EVERY_NS if seen.in_recovery and not has_standbys else LAGS_EVERY_NS
+        # Lag that this user cannot see must not be recorded as zero.
+        if is_shown and asked_ns // every_ns > lags_ns // every_ns:
+            standbys = await within(connection, views.standby_views(connection), SAMPLE_TIMEOUT_S)
+            lags_ns, has_standbys = asked_ns, bool(standbys)
+            for standby in standbys:
                 sink.note_lag(standby.name, standby.state, standby.replay_lag_s or 0.0, standby.lag_bytes)
         await sink.pause(may_slow_down=seen.in_recovery)
 

@@ -18,7 +18,6 @@ from outlast._internal.lab.interfaces.base import Cluster, NodeView, Role
 from outlast._internal.lab.interfaces.credentials import Credentials
 from outlast._internal.lab.interfaces.features import ClientEntry
 from outlast._internal.lab.interfaces.hops import StuckHop
-from outlast._internal.lab.interfaces.kept_probes import probe
 from outlast._internal.lab.interfaces.probes import leadership_trouble
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.postgres.features.entries import published_ports
@@ -118,13 +117,11 @@ class ServerGroup(FeaturedServers):
             return None, ()
         try:
             async with asyncio.timeout(LOOK_TIMEOUT_S + 0.5):
-                return await probe(
-                    host.folder,
-                    lambda: self.connect(node),
+                return await self.probe_node(
+                    node,
                     lambda connection: views.within(
                         connection, _read_views(connection), LOOK_TIMEOUT_S + 0.5
                     ),
-                    psycopg.Error,
                 )
         except (psycopg.Error, OSError, TimeoutError):
             return None, ()

@@ -188,20 +188,28 @@ def _count(path: Path, tail: Tail) -> LiveCounts:
         generations = tail.generations()
         sealed = generations[0]
         totals = tail.totals[sealed % 2].copy()
-        parts = _parts(tail, sealed)
+        tags, complete_ns = _completions(tail, sealed)
         if tail.generations() == generations:
             break
     else:
         raise HistoryError(
             "the recording is being written faster than it can be read", file=str(path / TAIL_FILE)
         )
-    rows = np.concatenate([part.rows for part in parts])
-    done = rows[rows["tag"] != 0]
-    outcomes = np.array([tag[0] for tag in _names(path / NAMES_FILE).tags])[done["tag"]]
+    done = np.flatnonzero(tags)
+    outcomes = np.array([tag[0] for tag in _names(path / NAMES_FILE).tags])[tags[done]]
     by_outcome = totals[: len(Outcome)] + np.bincount(outcomes, minlength=len(Outcome))
-    last_ack_ns = int(done["complete_ns"][outcomes == Outcome.OK].max(initial=totals[-1]))
+    last_ack_ns = int(complete_ns[done][outcomes == Outcome.OK].max(initial=totals[-1]))
     ok, fail, info, local = by_outcome.tolist()
-    return LiveCounts(path.name, ok, fail, info, local, len(rows) - len(done), last_ack_ns)
+    return LiveCounts(path.name, ok, fail, info, local, len(tags) - len(done), last_ack_ns)
+
+
+def _completions(tail: Tail, sealed: int) -> tuple[Column, Column]:
+    """Copy the tags and completion times of the rows that ``_parts`` returns. Whole rows take far longer."""
+    halves = sorted(tail.halves, key=lambda half: int(half.state[0]))
+    older, newest = (half.rows[: _filled(half) if half.state[0] > sealed else 0] for half in halves)
+    done = np.flatnonzero(older["tag"])
+    tags = np.concatenate([older["tag"][done], newest["tag"]])
+    return tags, np.concatenate([older["complete_ns"][done], newest["complete_ns"]])
 
 
 def _steady_parts(path: Path, tail: Tail) -> tuple[list[_Part], tuple[int, int, int]]:

@@ -17,6 +17,7 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
+from outlast._internal.base.polling import until_tick_s
 from outlast._internal.deployment.formats.units import Unit
 
 FOLLOW_S: Final = 0.25
@@ -112,7 +113,7 @@ async def follow_files(patterns: Sequence[str]) -> None:
 
     read = sizes()
     while True:
-        await asyncio.sleep(FOLLOW_S)
+        await asyncio.sleep(until_tick_s(FOLLOW_S))
         with contextlib.suppress(OSError):  # a file was removed meanwhile
             for path, size in sizes().items():
                 if size != (start := read.get(path, 0)):

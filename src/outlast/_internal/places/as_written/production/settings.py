@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+from outlast._internal.base.config.formats.cache import parsed_once
 from outlast._internal.deployment.commands import code_of, command_lines
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.hosts import Stack, StackHost
@@ -31,6 +32,11 @@ def server_settings(stack: Stack, name: str, host: StackHost | None = None) -> l
     return [setting for owner, setting in found if setting.text and (host is None or owner == host.name)]
 
 
+@parsed_once
+def _commands_in(text: str) -> tuple[str, ...]:
+    return tuple(line.text for line in command_lines(text))
+
+
 def script_code(host: StackHost) -> str:
     """Return a host's scripts, units and environment files, and the commands in the other files that it reads."""
     parts = []
@@ -40,7 +46,7 @@ def script_code(host: StackHost) -> str:
         if file.content.startswith(b"#!") or re.search(r"\.(sh|env)$|/(systemd|default|sysconfig)/", path):
             parts.append(code_of(file.text))
         else:
-            parts += [line.text for line in command_lines(file.text)]
+            parts += _commands_in(file.text)
     for service in services_of(host):
         if service.program == "keepalived":
             parts += [command.text for command in keepalived_of(service).commands]
