@@ -200,8 +200,7 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
             "",
         ),
         already_broken=_already_broken(checks),
-        outage_ended=all(gap.get("ended", True) for gap in _outages(report))
-        and not _waited_for_healing(report, experiment),
+        outage_ended=_outage_ended(report, experiment),
         versions=report.get("versions", {}),
         differences=lab_differences_in(report.get("differences") or ()),
         recovery_s=after_healing.recovery_s(report, experiment),
@@ -334,6 +333,12 @@ def _recovered_unaided(report: Document) -> bool:
     return any(gap.get("ended") and gap["until_s"] < healed_s for gap in _outages(report))
 
 
+def _outage_ended(report: Document, experiment: Experiment) -> bool:
+    return all(gap.get("ended", True) for gap in _outages(report)) and not _waited_for_healing(
+        report, experiment
+    )
+
+
 def _waited_for_healing(report: Document, experiment: Experiment) -> bool:
     """Whether the outage ended only after Outlast healed a fault or began the drill's next step.
 
@@ -372,7 +377,7 @@ def _occurrence(kind: FindingKind, check: Document, report: Document, experiment
         sentence = f"A write was lost because {CAUSES[losses[0]]}." if losses else ""
     standbys = [standby["sentence"] for standby in cause.get("standbys", ())]
     return Occurrence(
-        _summary(kind, check, report, experiment),
+        _summary(kind, check, report, experiment) + _wait_note(check, report, experiment),
         " ".join(filter(None, [sentence, *standbys])),
         tuple(filter(None, [cause.get("rule"), *losses])),
         " Risk: ".join(filter(None, [cause.get("remedy"), cause.get("risk")])),
@@ -380,6 +385,18 @@ def _occurrence(kind: FindingKind, check: Document, report: Document, experiment
         cause.get("moves", {}),
         cause.get("step") or "",
     )
+
+
+def _wait_note(check: Document, report: Document, experiment: Experiment) -> str:
+    """Return whether an outage whose end was not seen might still have ended, as an addition to its summary, or ""."""
+    if check["name"] not in ("outage", "leader_changes") or experiment.failure.unavoidable:
+        return ""
+    waited_s, allowed_s = downtime_s(report), experiment.model_s + experiment.failure.extra_outage_s
+    if waited_s is None or _outage_ended(report, experiment):
+        return ""
+    if waited_s < allowed_s:
+        return f". Outlast stopped waiting then; the cluster's timeouts allow up to {allowed_s:g} s"
+    return f". The cluster did not recover in the {allowed_s:g} s that its timeouts allow for a failover"
 
 
 def _summary(kind: FindingKind, check: Document, report: Document, experiment: Experiment) -> str:

@@ -233,7 +233,8 @@ class RemedyCatalog:
             and self._amount("wal_keep_size", "0", "MB") < 2**30
         ):
             yield self._keep_wal()
-        if not self.can_rewind():
+        # If nothing tries to rewind a former primary, making that possible does not help.
+        if not self.can_rewind() and not self.is_caused_by("returned-as-primary"):
             yield self.log_hints()
 
     def for_slow_recovery(self) -> Iterator[Remedy]:

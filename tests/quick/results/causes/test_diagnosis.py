@@ -145,6 +145,7 @@ def test_every_system_has_rules_and_their_sentences_can_be_filled_in(system: str
             "host",
             "entry",
             "stale_node",
+            "backend_host",
             *(name for pattern in rule.when for name in pattern.match.groupindex),
         }
         remedy = (

@@ -16,7 +16,7 @@ from outlast._internal.results.checkers.causes.rules import LinePattern
 
 SAMPLES = cast("dict[str, Any]", parse_yaml(Path(__file__).with_name("log_lines.yaml").read_text("utf-8"))[0])
 FILES = {path.parent.name: _read(path) for path in sorted(Path(outlast.__file__).parent.rglob("causes.yaml"))}
-GIVEN_VALUES = {"node", "outcome", "host", "entry", "stale_node"}
+GIVEN_VALUES = {"node", "outcome", "host", "entry", "stale_node", "backend_host"}
 
 
 def named_patterns() -> Iterator[tuple[str, tuple[LinePattern, ...]]]:

@@ -67,7 +67,7 @@ def add_summary_table(out: Lines, assessment: Assessment, rows_max: int) -> None
     names = {failure.name for failure in (*shown, *new)}
     shown += [failure for failure in assessment.tested_with_fix if failure.name in names]
     if not all(failure.outage_ended for failure in shown):
-        out.prose("The outage did not end by itself.", "dim", ("> ", "dim"))
+        out.prose("Outlast stopped waiting before the outage ended.", "dim", ("> ", "dim"))
     if counts_from_healing(shown):
         out.prose(AFTER_HEALING, "dim", ("* ", "dim"))
 

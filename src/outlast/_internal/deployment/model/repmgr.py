@@ -41,6 +41,11 @@ DEFAULTS: Final = {
 }
 _CONNECT_TIMEOUT_S: Final = 2
 """The connect_timeout that repmgr uses if ``conninfo`` sets none. repmgr does not apply it to its pings."""
+_UNBOUNDED_PING_S: Final = 53
+"""How long a connection without a timeout may wait for a dead host on the same network.
+
+Linux trusts the host's ARP entry for up to 45 s, and then takes 8 s to find it dead. Source: arp(7).
+"""
 _INTEGER: Final = re.compile(r"\s*[-+]?[0-9]{1,10}")
 """Matches the leading digits of an integer. repmgr ignores whatever follows them, so ``1min`` is 1."""
 
@@ -176,6 +181,8 @@ class RepmgrNode:
         """Yield (description, seconds) for each delay before repmgrd starts a failover."""
         connect_s = self.connect_timeout_s or _CONNECT_TIMEOUT_S
         yield "repmgrd's check", self.number("monitor_interval_secs") + 2 * connect_s
+        if self.connect_timeout_s is None and "tcp_user_timeout" not in self.connection:
+            yield "a ping without connect_timeout", _UNBOUNDED_PING_S
         yield (
             "its reconnections",
             self.number("reconnect_attempts") * (self.number("reconnect_interval") + connect_s),

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import chain
 from typing import Final, cast
 
 from psycopg.conninfo import make_conninfo
@@ -184,10 +185,10 @@ class _HopWalk:
     async def _without_holder(self, address: str, movers: Sequence[Hop]) -> StuckHop:
         """Return the program that should have taken a virtual address."""
         problem = f"No host held the virtual address {address}"
-        everyone = (mover for group in self.layout.movers.values() for mover in group)
-        for mover in everyone:
-            others = self.addresses.get(mover.host, set()) - self.layout.fixed_addresses.keys()
-            if others and mover not in movers:
+        shared = [virtual for virtual, group in self.layout.movers.items() if len(group) > 1]
+        for mover in chain.from_iterable(self.layout.movers.values()):
+            others = self.addresses.get(mover.host, set()).difference(self.layout.fixed_addresses, shared)
+            if others:
                 return _blame(mover, "address-not-held", f"{problem}: {mover} took {min(others)} instead.")
         alive = [mover for mover in movers if mover.host in self.addresses]
         if not alive:

@@ -19,7 +19,7 @@ rules:
     explains: [outage, no-failover]
     facts: [primary-stayed, same-primary, no-primary]
     cause: >-
-      Pgpool-II could not reach backend {backend}, and did not detach it because backend_flag{backend} is
+      Pgpool-II could not reach {backend_host}, and did not detach it because backend_flag{backend} is
       DISALLOW_TO_FAILOVER. It refuses new sessions while an attached backend is unreachable; {outcome}.
     when:
       - log: pgpool
@@ -36,7 +36,7 @@ rules:
     explains: [outage]
     facts: [primary-stayed]
     cause: >-
-      Pgpool-II on {host} could not reach backend {backend}, but most instances could, so it stayed attached. New
+      Pgpool-II on {host} could not reach {backend_host}, but most instances could, so it stayed attached. New
       sessions wait for every attached backend.
     when:
       - log: pgpool

@@ -9,7 +9,9 @@ from typing import Final
 
 from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
-from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.config.stored import stored_cluster
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.hosts.base import Host, Lab
 from outlast._internal.lab.interfaces import credentials, http
@@ -119,6 +121,14 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
         """Return the Pgpool-II hosts if ``target`` refers to a watchdog member and the cluster has a watchdog."""
         has_target = target in self.target_needs and spec.virtual_address()
         return tuple(balancer.name for balancer in settings.balancers(spec)) if has_target else ()
+
+    def describe_hosts(self, cluster: Mapping[str, JSON]) -> dict[str, str]:
+        """Return the node that each of Pgpool-II's backend numbers stands for."""
+        try:
+            numbers = settings.node_ids(stored_cluster(cluster, "the run"))
+        except ConfigError:
+            return {}
+        return {f"backend.{number}": node for node, number in numbers.items()}
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Return the ports to publish, by name. Each value is the port on the member's own host."""

@@ -24,6 +24,7 @@ from outlast._internal.places.as_written.differences.haproxy_gaps import (
     note_haproxy_gaps,
     supply_error_pages,
 )
+from outlast._internal.places.as_written.differences.lone_gaps import NO_ANSWER, NO_SCRIPT
 from outlast._internal.places.as_written.differences.memory_gaps import fit_memory
 from outlast._internal.places.as_written.production.entry import virtual_addresses
 from outlast._internal.places.as_written.software.packages import PACKAGES
@@ -124,11 +125,17 @@ def _note_commands(
                     line=number,
                 )
             elif program not in functions and not _exists(host, program):
-                name = PurePosixPath(program).name
-                fix = f" until you run outlast install {name}" if name in PACKAGES else ""
                 stack.differ(
-                    file.origin, f"{program} is missing", f"the command fails in the lab{fix}", line=number
+                    file.origin, f"{program} is missing", _without(PurePosixPath(program)), line=number
                 )
+
+
+def _without(program: PurePosixPath) -> str:
+    """Return what a missing program means for the lab."""
+    if program.name in PACKAGES:
+        return f"the command fails in the lab until you run outlast install {program.name}"
+    is_script = program.suffix in (".sh", ".py") or program.is_relative_to("/etc")
+    return NO_SCRIPT if is_script else "the command fails in the lab"
 
 
 def _note_references(stack: Stack, host: StackHost, file: HostFile, known: set[str]) -> None:
@@ -140,7 +147,7 @@ def _note_references(stack: Stack, host: StackHost, file: HostFile, known: set[s
         elif not _NOT_DIALLED.search(line) and not line.lstrip().startswith("Documentation"):
             for name in ADDRESS.findall(re.sub(r"[\d.]{7,15}/\d+", "", line)) + _NAMED_HOST.findall(line):
                 if _is_absent(stack, known, name):
-                    differ(f"no host is {name}", "nothing answers there in the lab")
+                    differ(f"no host is {name}", NO_ANSWER)
         if (
             (included := _INCLUDE.match(line))
             and not host.matching(f"*{included[1]}")

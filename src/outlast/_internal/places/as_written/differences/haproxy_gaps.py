@@ -13,6 +13,7 @@ from outlast._internal.deployment.formats.haproxy.sections import Section
 from outlast._internal.deployment.hosts import Stack, StackHost
 from outlast._internal.deployment.model.haproxy import HaproxyConfig
 from outlast._internal.deployment.model.patroni_local import DCS_PORTS
+from outlast._internal.places.as_written.differences.lone_gaps import NO_ANSWER
 
 
 def note_haproxy_gaps(stack: Stack, haproxy: HaproxyConfig, is_absent: Callable[[str], bool]) -> None:
@@ -36,14 +37,13 @@ def note_haproxy_gaps(stack: Stack, haproxy: HaproxyConfig, is_absent: Callable[
                     matters = not is_foreign or not is_address(host)
                     if host in stack.names and section not in own and server.port not in DCS_PORTS.values():
                         matters = False  # an application whose name resolves, but which the lab leaves out
-                    lab = "nothing answers there in the lab"
                     stack.differ(
-                        server.at.file, f"no host is {host}", lab, line=server.at.line, decisive=matters
+                        server.at.file, f"no host is {host}", NO_ANSWER, line=server.at.line, decisive=matters
                     )
     for port in haproxy.ports:
         if is_address(port.host) and is_absent(port.host):
             at = port.line.at
-            stack.differ(at.file, f"no host is {port.host}", "nothing answers there in the lab", line=at.line)
+            stack.differ(at.file, f"no host is {port.host}", NO_ANSWER, line=at.line)
 
 
 def _is_literal(host: str) -> bool:

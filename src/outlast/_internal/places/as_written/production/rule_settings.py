@@ -117,6 +117,9 @@ def _of_repmgr(node: RepmgrNode) -> _Settings:
 
 
 def _of_pgpool(pgpool: PgpoolInstance, deployment: Deployment) -> _Settings:
+    hosts = {host.address: host.name for host in deployment.stack.hosts}
+    for backend in pgpool.backends:
+        yield f"backend.{backend.number}", hosts.get(deployment.stack.address_of(backend.host), backend.host)
     yield "pgpool.auto_failback", pgpool.is_on("auto_failback")
     yield "pgpool.promotes", pgpool.has_failover_command or bool(deployment.running("patroni", "repmgrd"))
 

@@ -25,6 +25,7 @@ from outlast._internal.deployment.stack.patches import patched
 from outlast._internal.deployment.stack.used_files import mark_unread_files
 from outlast._internal.places.as_written.differences.etcd_members import start_as_new
 from outlast._internal.places.as_written.differences.gaps import note_gaps
+from outlast._internal.places.as_written.differences.lone_gaps import lab_gaps
 from outlast._internal.places.as_written.differences.side_services import leave_out_side_services
 from outlast._internal.places.as_written.differences.unit_differences import note_units
 from outlast._internal.places.as_written.production import observed
@@ -111,7 +112,7 @@ def read_stack(
     mark_unread_files(stack)
     observed.withhold_programs(stack)
     note_gaps(stack)
-    stack.gaps += [difference for difference in stack.differences if difference.decisive]
+    stack.gaps += lab_gaps(stack)
     for host in stack.hosts:
         supply_units(host)
     if not running(stack, "patroni", "postgres"):

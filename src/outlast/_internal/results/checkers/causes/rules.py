@@ -52,7 +52,8 @@ class CauseRule:
         cause: The cause in one sentence. It may use ``{node}`` (the node that the problem concerns), ``{outcome}``
             (a clause about which node ended up as the primary), ``{host}`` (where the first line of ``when`` was
             logged), ``{entry}`` (the program that is the clients' only entry point), ``{stale_node}`` (with the
-            fact ``stale-node-promoted``) and the named groups of ``when``.
+            fact ``stale-node-promoted``), the named groups of ``when``, and ``{backend_host}`` (the host of the
+            server whose number is in the group ``backend``).
         when: Patterns that must all match.
         unless: Patterns that rule the cause out if any of them matches.
         quote: Patterns for further lines to show if they are present.

@@ -13,6 +13,7 @@ from outlast._internal.results.checkers.causes.rules import CauseRule, LinePatte
 from outlast._internal.results.checkers.causes.symptoms import Symptom
 from outlast._internal.results.checkers.durability.writes import seconds_in
 from outlast._internal.results.history.history import History, LogExcerpt
+from outlast._internal.results.history.rule_settings import ON_HOST
 
 LINES_MAX: Final = 6
 LEAD_NS: Final = 2 * NS_PER_S
@@ -62,6 +63,10 @@ class LogSearch:
             proof.append(found[0])
             values.setdefault("host", found[0].node)
             values |= {name: value or "" for name, value in found[1].groupdict().items() if name != "node"}
+        if number := values.get("backend"):
+            key = f"backend.{number}"
+            known = self.settings.get(key) or self.settings.get(f"{key}{ON_HOST}{values['host']}")
+            values["backend_host"] = known or f"backend {number}"
         return None if any(map(self._first, unless)) else (proof, values)
 
     def proved(self, rule: CauseRule, remedy: str | None, history: History) -> Cause | None:
