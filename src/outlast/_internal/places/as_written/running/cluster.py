@@ -163,7 +163,7 @@ class StackCluster(HostControl, FeaturedServers):
         while parts:
             step = Path(os.path.normpath(inside / parts.pop(0)))
             place = root / step.relative_to("/")
-            if not place.is_symlink():
+            if place == root or not place.is_symlink():  # the root is itself a link on this machine
                 inside = step
                 continue
             links += 1
