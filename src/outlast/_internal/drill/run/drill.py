@@ -9,6 +9,7 @@ from typing import Final
 
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.documents import JSON
+from outlast._internal.base.timeout_scaling import unscaled
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.faults.base import Fault
 from outlast._internal.drill.faults.registry import fault
@@ -232,7 +233,7 @@ class _DrillDriver(RunDriver):
             self._say("running the workload for this step of the tour")
             await nemesis.run()
             if nemesis.proofs.has_timed_out:
-                self.recovery_s = _LAST_PROBE_S
+                self.recovery_s = unscaled(_LAST_PROBE_S)
         elif drill.until == "recovered" and isinstance(nemesis, Nemesis):
             self._say(f"running the workload until the cluster recovers (at most {drill.duration_s:g} s)")
             self._recovery = RecoveryWatch(subject.cluster, subject.observer, subject.load.last_acks)

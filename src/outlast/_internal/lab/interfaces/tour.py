@@ -22,8 +22,8 @@ class Markers(Protocol):
         """Return a context in which the workload cannot commit."""
         ...
 
-    async def disconnect_lagging(self, primary: str, marker: int) -> None:
-        """End the connections of the synchronous standbys that lack a marker, as their timeout would."""
+    async def disconnect_lagging(self, primary: str, marker: int, *, only_synchronous: bool = True) -> None:
+        """End the connections of the standbys that lack a marker, as their timeout would."""
         ...
 
 

@@ -61,8 +61,10 @@ class TableMarkers:
             await _execute(connection, f"BEGIN; LOCK {self._schema}.outlast_append IN SHARE MODE")
             yield
 
-    async def disconnect_lagging(self, primary: str, marker: int) -> None:
-        lagging = f"sync_state = 'sync' AND flush_lsn < '{self._positions[marker]}'"
+    async def disconnect_lagging(self, primary: str, marker: int, *, only_synchronous: bool = True) -> None:
+        lagging = f"flush_lsn < '{self._positions[marker]}'"
+        if only_synchronous:
+            lagging += " AND sync_state = 'sync'"
         async with self._session(primary, "postgres") as connection:
             await _execute(
                 connection, f"SELECT pg_terminate_backend(pid) FROM pg_stat_replication WHERE {lagging}"

@@ -17,6 +17,7 @@ from outlast._internal.results.checkers.base import Verdict, worst
 from outlast._internal.results.checkers.causes.cause import QuotedLine
 from outlast._internal.results.checkers.causes.evidence import StandbyReason
 from outlast._internal.results.checkers.terms import CONCURRENT, losses_by_path, split_brain_clause
+from outlast._internal.results.history.coverage import DUTIES
 from outlast._internal.results.history.programs import HEADLINE
 from outlast._internal.results.report.figures import UNTIL_PROMOTED, as_number
 from outlast._internal.results.report.findings import CheckResult
@@ -173,6 +174,8 @@ def _success(run: RunReport) -> str:
         figures.append(f"a longest outage of {lasted}" if len(run.faults) > 1 else f"{lasted} of downtime")
     primaries = _primaries(run)
     what = f"{primaries[1]} took over from {primaries[0]}" if len(primaries) == 2 else "All checks passed"
+    if duties := run.check(DUTIES):
+        what = duties.summary
     return f"{what}, with {joined(figures)}." if figures else f"{what}."
 
 
@@ -361,7 +364,7 @@ def _explanations(run: RunReport, problems: Sequence[CheckResult]) -> tuple[Expl
     for check in problems:
         # The summary of an unknown or invalid check already gives the reason. Explain such a check only if a cause
         # was identified.
-        if (check.cause and check.cause.rule) or check.verdict is Verdict.FAIL:
+        if (check.cause and check.cause.rule) or (check.verdict is Verdict.FAIL and check.name != DUTIES):
             groups.setdefault(check.cause.rule if check.cause else None, []).append(check)
     explanations = []
     printed: list[str] = []

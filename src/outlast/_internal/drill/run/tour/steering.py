@@ -12,6 +12,7 @@ from outlast._internal.drill.run.injections import OpenInjection
 from outlast._internal.drill.run.tour.proofs import StepEndedError, StepProofs
 
 _ARRIVAL_S: Final = 3.0
+_DETACH_S: Final = 0.5
 _SENDER_TIMEOUT_S: Final = 60.0
 """The default wal_sender_timeout. On a user's cluster, Outlast may lack the right to end a connection sooner."""
 _AWAITED: Final = ("sync", "quorum")
@@ -94,6 +95,8 @@ async def lose_primary(proofs: StepProofs, primary: str, successor: str) -> Lost
         if lags:
             await preparations.enter_async_context(faults.replication_cut(primary, others))
             is_decided = await _receives_write(proofs, primary, successor)
+            if step.steering == "detach":
+                await _detach_rivals(proofs, primary, successor)
         if step.diverges:
             uncut = [successor] if lags else [successor, *others]
             await preparations.enter_async_context(faults.replication_cut(primary, uncut))
@@ -110,17 +113,28 @@ async def lose_primary(proofs: StepProofs, primary: str, successor: str) -> Lost
 async def _prepare_election(proofs: StepProofs, primary: str, successor: str, others: list[str]) -> bool:
     """Hold the other standbys back as far as that takes time, and return whether they must also lag."""
     await settle(proofs)
-    steering, lags = proofs.step.steering, proofs.step.steering == "lag"
-    if steering == "synchronous":
+    lags = proofs.step.steering != "none"
+    if proofs.step.steering == "synchronous":
         lags = await make_synchronous(proofs, primary, successor)
-    elif steering == "detach" and proofs.runbook:
-        proofs.detached = [node for node in proofs.runbook.preferred_to(successor) if node != primary]
-        if proofs.detached:
-            await proofs.runbook.set_attached(proofs.detached, on=False)
-            await asyncio.sleep(proofs.step.settle_s)
+    elif proofs.step.steering == "detach":
+        lags = proofs.runbook is not None
     if await proofs.downtime_s(now_ns()) is None:
         raise StepEndedError("the clients cannot write")
     return lags and bool(others) and (proofs.step.diverges or not proofs.step.is_cautious)
+
+
+async def _detach_rivals(proofs: StepProofs, primary: str, successor: str) -> None:
+    """Detach the lagging standbys that the proxy would promote all the same."""
+    assert proofs.runbook is not None
+    rivals = [node for node in proofs.runbook.preferred_to(successor) if node != primary]
+    if rivals:
+        # A proxy may attach a standby again for as long as the primary shows it as streaming.
+        marker = await proofs.markers.write(primary)
+        await _receives_write(proofs, primary, successor)
+        await proofs.markers.disconnect_lagging(primary, marker, only_synchronous=False)
+        await proofs.runbook.set_attached(rivals, on=False)
+        await asyncio.sleep(_DETACH_S)
+    proofs.detached = rivals
 
 
 async def _receives_write(proofs: StepProofs, primary: str, node: str) -> bool:

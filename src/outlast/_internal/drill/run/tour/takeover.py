@@ -115,6 +115,7 @@ async def _fail_over(proofs: StepProofs, primary: str, successor: str) -> LostPr
     if is_passed_over:
         reason = f"{successor} had the most WAL when {primary} was lost, but {elected} took over"
         await proofs.fail_with_log(successor, TAKES_OVER, reason, lost.at_ns)
+        await _judge_leader(proofs, f"it passed {successor} over", lost.at_ns)
     reason = f"{elected} took over by itself when {primary} was lost"
     proofs.prove(elected, TAKES_OVER, reason, downtime_s=downtime_s)
     if downtime_s is not None:
@@ -122,6 +123,7 @@ async def _fail_over(proofs: StepProofs, primary: str, successor: str) -> LostPr
     # A successor that was passed over is ahead of the new primary, so it need not be able to follow.
     down = [primary, successor] if is_passed_over else [primary]
     await prove_new_primary(proofs, elected, down, lost.at_ns, has_clients=downtime_s is not None)
+    proofs.has_timed_out |= is_passed_over
     await prove_return(proofs, lost.fault, elected, lost.marker, has_clients=downtime_s is not None)
     return lost
 
