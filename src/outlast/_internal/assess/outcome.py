@@ -20,6 +20,7 @@ from outlast._internal.results.checkers.terms import split_brain_clause
 from outlast._internal.results.history.assessment import FindingKind, TimelineEvent
 from outlast._internal.results.history.coverage import DUTIES, HostDuty
 from outlast._internal.results.history.features import ALREADY_BROKEN, STILL_WORKS
+from outlast._internal.results.history.review import SERVER_REVIEW, ReviewItem
 from outlast._internal.results.report.connections import downtime_s, is_about_connections
 from outlast._internal.results.report.lab_differences import lab_differences_in
 
@@ -95,6 +96,7 @@ class RunOutcome:
         on_reused_lab: Whether the run reused the lab of an earlier drill instead of starting a new lab.
         differences: How the lab differed from the user's files. Some differences depend on the machine.
         duties: The results of a step of the tour.
+        server_review: What SQL checks found on the servers before the faults.
     """
 
     seed: int
@@ -127,6 +129,7 @@ class RunOutcome:
     is_inapplicable: bool = False
     unchecked: tuple[str, ...] = ()
     duties: tuple[HostDuty, ...] = ()
+    server_review: tuple[ReviewItem, ...] = ()
 
     @property
     def is_evidence(self) -> bool:
@@ -206,6 +209,7 @@ def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: Findin
         recovery_s=after_healing.recovery_s(report, experiment),
         has_primary=_has_primary(report),
         on_reused_lab=end.on_reused_lab,
+        server_review=tuple(ReviewItem(**item) for item in report.get(SERVER_REVIEW, ())),
     )
 
 

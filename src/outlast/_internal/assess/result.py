@@ -29,7 +29,7 @@ from outlast._internal.results.history.assessment import (
     TriedRemedy,
     UntestedItem,
 )
-from outlast._internal.results.history.review import REVIEW_KEY
+from outlast._internal.results.history.review import REVIEW_KEY, ReviewItem
 
 Ended = Literal["complete", "budget", "interrupted", "stopped"]
 
@@ -223,6 +223,7 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
         outage_ended=all(run.outage_ended for run in timed),
         recovery_s=max((run.recovery_s for run in timed if run.recovery_s is not None), default=None),
         accepted=case.is_accepted_by_name,
+        guesses=experiment.failure.guesses if experiment.place.has_labs else (),
         downtime_accepted=case.is_downtime_accepted,
         accepted_kinds=tuple(finding.kind for finding in case.findings() if finding.is_accepted_by_name),
     )
@@ -403,3 +404,15 @@ def differences_of(known: Sequence[LabDifference], runs: Sequence[RunOutcome]) -
         if (difference.yours, difference.lab) not in texts
     )
     return (*known, *dict.fromkeys(found))
+
+
+def server_review_of(cases: Sequence[FailureCase], known: Sequence[ReviewItem]) -> tuple[ReviewItem, ...]:
+    """Return what SQL checks found on the tested servers, without the rules that the ``known`` review reports.
+
+    Each run repeats the checks, perhaps under another primary, so only the run with the most errors is quoted.
+    """
+    own = [case for case in listed(cases) if not case.experiment.program]
+    reviews = [run.server_review for case in own for run in case.first.outcomes if run.store]
+    worst = max(reviews, key=lambda items: sum(item.severity == "error" for item in items), default=())
+    reported = {item.rule for item in known if item.severity != "note"}
+    return tuple(item for item in worst if item.rule not in reported)

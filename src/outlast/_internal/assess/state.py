@@ -122,7 +122,10 @@ class AssessmentState:
             reasons=verdict.reasons,
             coverage=coverage,
             coverage_with_fix=coverage_of(plan, fixed) if recommendation and fixed else (),
-            review=settled_review(plan.review, tests, coverage),
+            review=(
+                *settled_review(plan.review, tests, coverage),
+                *result.server_review_of(cases, plan.review),
+            ),
             tested_with_fix=result.tested_of(fixed) if recommendation else (),
             cluster=plan.described_cluster(),
             store=str(plan.place.store),
@@ -177,6 +180,7 @@ class AssessmentState:
         review = self.plan.place.review(fixed[0].experiment.spec)
         if review is None:
             review = self.plan.review
+        review += result.server_review_of(fixed, review)
         error = next((item for item in review if item.severity == "error"), None)
         if error is None:
             return remedy

@@ -12,7 +12,7 @@ from outlast._internal.assess.cases import (
 from outlast._internal.assess.coverage import coverage_of, open_duties
 from outlast._internal.assess.fix import failing, listed
 from outlast._internal.assess.plan import RunnablePlan
-from outlast._internal.assess.result import differences_of
+from outlast._internal.assess.result import differences_of, server_review_of
 from outlast._internal.base.lab_differences import (
     ACCEPT_OPTION,
     SIMULATED_OPERATOR,
@@ -47,7 +47,7 @@ def judge(plan: RunnablePlan, cases: Sequence[FailureCase], *, cut_short: str = 
         cut_short: Why the assessment did not end normally, or "".
     """
     runs = [run for case in listed(cases) for run in case.first.outcomes]
-    faults = [*_errors_in_files(plan), *_missed_objectives(cases)]
+    faults = [*_errors_in_files(plan), *_errors_on_servers(plan, cases), *_missed_objectives(cases)]
     doubts = [*_doubts_about_lab(plan, differences_of(plan.differences, runs)), *_open_failures(cases)]
     doubts = doubts or list(_open_duties(plan, cases))
     if cut_short:
@@ -81,6 +81,12 @@ def _value(*, is_faulty: bool, is_doubtful: bool) -> VerdictValue:
 def _errors_in_files(plan: RunnablePlan) -> Iterator[str]:
     if plan.has_review_errors:
         yield f"the review found {counted(plan.review, 'error')} in your files"
+
+
+def _errors_on_servers(plan: RunnablePlan, cases: Sequence[FailureCase]) -> Iterator[str]:
+    review = server_review_of(cases, plan.review)
+    if any(item.severity == "error" for item in review):
+        yield f"the review found {counted(review, 'error')} on the tested servers"
 
 
 def _missed_objectives(cases: Sequence[FailureCase]) -> Iterator[str]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from pathlib import PurePosixPath
@@ -28,6 +28,7 @@ from outlast._internal.deployment.formats.units import (
 )
 from outlast._internal.deployment.formats.yaml import read_yaml
 from outlast._internal.deployment.hosts import COLLECTED_PRESET, FIRST_BOOT, HostFile, Stack, StackHost
+from outlast._internal.deployment.red_hat import red_hat_hosts, red_hat_units
 
 STORES: Final = ("etcd", "consul", "zookeeper")
 _RELOAD: Final = "ExecReload=/bin/kill -HUP $MAINPID"
@@ -137,13 +138,26 @@ def usual_config(host: StackHost, program: str) -> str:
     return next((path for pattern in _CONFIGS.get(program, ()) for path in host.matching(pattern)), "")
 
 
-def supply_units(host: StackHost) -> None:
+def supply_packaged_units(hosts: Sequence[StackHost]) -> None:
+    """Give each host the units that it lacks, as its distribution packages them."""
+    red_hat = red_hat_hosts(hosts)
+    for host in hosts:
+        supply_units(host, is_red_hat=host.name in red_hat)
+
+
+def supply_units(host: StackHost, *, is_red_hat: bool = False) -> None:
     """Give a host the default units that it lacks."""
+    units = {}
     for name, lines in DEFAULT_UNITS.items():
         program = _ALIASES.get(name, name)
         config = usual_config(host, program) or _CONFIGS.get(program, ("",))[0]
-        directives = lines.replace("CONFIG", config).split("; ")
+        units[name] = lines.replace("CONFIG", config)
+    if is_red_hat:
+        units = red_hat_units(host, units)
+    for name, lines in units.items():
+        directives = lines.split("; ")
         if name == "repmgrd" and repmgrd_script.DEFAULTS in host.files:
+            config = usual_config(host, name) or _CONFIGS[name][0]
             directives = [*repmgrd_script.directives(host, config), _RELOAD]
         host.supply(f"/usr/lib/systemd/system/{name}.service", _unit_text(directives))
     for unit in host.matching("*.service"):
@@ -173,8 +187,7 @@ def with_units(stack: Stack) -> Stack:
     A host's services can only be listed once their unit files exist.
     """
     hosts = [replace(host, files=dict(host.files)) for host in stack.hosts]
-    for host in hosts:
-        supply_units(host)
+    supply_packaged_units(hosts)
     return replace(stack, hosts=hosts)
 
 

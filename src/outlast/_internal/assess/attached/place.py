@@ -33,6 +33,7 @@ from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.lab.interfaces.base import OutageModel
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.running.server_review import server_review_notes
 from outlast._internal.places.as_written.scenarios.failures import StackFailures
 from outlast._internal.places.as_written.section import SYSTEM, facts_of
 from outlast._internal.places.as_written.software.choice import stated_versions
@@ -210,6 +211,9 @@ class AttachedPlace(AssessedPlace):
         new_folder = partial(_new_folder, run.folder)
         request = RunRequest(run.seed, replay, lab=self.lab, new_folder=new_folder, say=say)
         async with cluster.reserve(faults=True):
+            if self.tries_fixes:  # only a copy can, and outlast collect has not seen a copy
+                found = await server_review_notes(cluster, cluster.spec, self.request.ignore)
+                cluster.run_notes = {**cluster.run_notes, **found}
             result = await run_drill(
                 cluster, prepare_drill(plan_drill(drill, cluster.spec), cluster), request
             )

@@ -21,6 +21,8 @@ WITHOUT_RELOAD: Final = ("haproxy", "etcd", "zookeeper", "vip-manager")
 """The programs whose processes read their configuration only when they start."""
 
 LOCAL_SOCKET: Final = "local"
+ROLE_ATTRIBUTES: Final = ("SUPERUSER", "INHERIT", "LOGIN", "REPLICATION")
+DATABASES_LISTED_MAX: Final = 100
 
 UnitState = Literal["running", "stopped", "failed", "exited", "skipped"]
 """The state of a systemd unit.
@@ -155,14 +157,40 @@ class RoleSetting:
 
 
 @dataclass(slots=True)
+class RoleFact:
+    """A role, without its password.
+
+    Attributes:
+        attributes: Those of ``ROLE_ATTRIBUTES`` that the role has.
+        functions: The restricted system functions that it may execute in the database postgres, by whatever grant.
+            Empty for a superuser.
+        barred_databases: The databases on which it lacks CONNECT.
+    """
+
+    name: str
+    attributes: list[str]
+    member_of: list[str]
+    functions: list[str]
+    barred_databases: list[str]
+    connection_limit: int
+    is_expired: bool
+
+
+@dataclass(slots=True)
 class SlotFact:
-    """A replication slot."""
+    """A replication slot.
+
+    Attributes:
+        database: The database of a logical slot, or "".
+    """
 
     name: str
     is_active: bool
     is_lost: bool
     retained_bytes: int
     is_logical: bool = False
+    database: str = ""
+    is_temporary: bool = False
 
 
 @dataclass(slots=True)
@@ -241,6 +269,7 @@ class ServerFact:
             Parameters that need a restart are left out.
         altered_standby_names: What ALTER SYSTEM has set synchronous_standby_names to, or None.
         client_addresses: Where the sessions of roles other than superusers come from.
+        roles: All roles but the predefined ones, or None if they were not observed.
     """
 
     system_identifier: str
@@ -264,6 +293,7 @@ class ServerFact:
     port: int | None = None
     has_tls: bool | None = None
     database_owners: dict[str, str] = field(default_factory=dict)
+    roles: list[RoleFact] | None = None
 
 
 @dataclass(slots=True)

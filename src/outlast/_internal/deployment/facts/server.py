@@ -11,14 +11,19 @@ from typing import Final
 from pydantic import TypeAdapter, ValidationError
 
 from outlast._internal.deployment.facts.archiver import STALLED_FILE
+from outlast._internal.deployment.facts.catalog_queries import ROLE_SETTINGS, ROLES, UNLOGGED
 from outlast._internal.deployment.facts.clients import parsed, patroni_login, psql
-from outlast._internal.deployment.facts.model import LOCAL_SOCKET, AuthFunction, ServerFact
+from outlast._internal.deployment.facts.model import (
+    DATABASES_LISTED_MAX,
+    LOCAL_SOCKET,
+    AuthFunction,
+    RoleFact,
+    ServerFact,
+)
 from outlast._internal.deployment.facts.services import LiveHost, LiveService
 from outlast._internal.deployment.remote import printable
 
 _POSITION: Final = "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END"
-# role_settings omits names with a dot, because they belong to an extension or an application and can hold
-# secrets.
 _QUERY: Final = rf"""
 SELECT {_POSITION} AS before, clock_timestamp() AS since \gset
 SELECT pg_sleep(1) \gset
@@ -36,12 +41,7 @@ SELECT json_build_object(
       'config_file', 'hba_file', 'ident_file', 'ssl', 'ssl_cert_file', 'ssl_key_file', 'ssl_ca_file',
       'logging_collector', 'log_directory', 'archive_mode',
       'archive_command', 'restore_command', 'archive_cleanup_command', 'recovery_end_command')),
-  'role_settings', array(
-    SELECT json_build_object('role', coalesce(rolname, ''), 'database', coalesce(datname, ''),
-      'name', split_part(entry, '=', 1), 'value', substr(entry, strpos(entry, '=') + 1))
-    FROM pg_db_role_setting LEFT JOIN pg_roles r ON r.oid = setrole LEFT JOIN pg_database d ON d.oid = setdatabase,
-      unnest(setconfig) entry
-    WHERE strpos(split_part(entry, '=', 1), '.') = 0 ORDER BY rolname, datname LIMIT 1000),
+  'role_settings', array({ROLE_SETTINGS}),
   'application_roles', array(
     SELECT usename FROM pg_stat_activity JOIN pg_roles r ON r.oid = usesysid
     WHERE backend_type = 'client backend' AND NOT rolsuper AND NOT rolreplication
@@ -75,7 +75,8 @@ SELECT json_build_object(
     JOIN pg_roles r ON r.oid = usesysid WHERE NOT rolsuper LIMIT 1000),
   'database_owners', (
     SELECT coalesce(json_object_agg(datname, pg_get_userbyid(datdba)), '{{}}')
-    FROM (SELECT * FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY oid LIMIT 100) d),
+    FROM (SELECT * FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY oid
+      LIMIT {DATABASES_LISTED_MAX}) d),
   'port', current_setting('port')::int,
   'has_tls', current_setting('ssl')::boolean,
   'archiver', (
@@ -87,6 +88,7 @@ SELECT json_build_object(
   'slots', array(
     SELECT json_build_object('name', slot_name, 'is_active', active,
       'is_logical', slot_type = 'logical' AND NOT temporary,
+      'database', coalesce(database, ''), 'is_temporary', temporary,
       'is_lost', coalesce(to_json(s) ->> 'wal_status' = 'lost', false),
       'retained_bytes', coalesce({_POSITION} - restart_lsn, 0))
     FROM pg_replication_slots s),
@@ -104,9 +106,6 @@ _FUNCTION: Final = """
 SELECT json_build_object('schema', nspname, 'name', proname, 'definition', pg_get_functiondef(p.oid))
 FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace
 WHERE proname = :'name' AND :'schema' IN ('', nspname) AND nspname <> 'pg_catalog' AND prokind = 'f' LIMIT 1
-"""
-_UNLOGGED: Final = """
-SELECT current_database() || '.' || oid::regclass FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r' LIMIT 1
 """
 # Finds the shared libraries that are needed but not installed. A standby has a copy of the primary's catalogs, so
 # on a standby this also finds the libraries that it would need after a promotion.
@@ -126,6 +125,7 @@ WHERE NOT rolsuper AND oid IN (SELECT usesysid FROM pg_stat_activity)
 """
 _DATABASES: Final = "SELECT json_agg(datname ORDER BY oid) FROM pg_database WHERE datallowconn"
 _DATABASES_MAX: Final = 30
+_ROLES_MAX: Final = 500
 _PID_FILE: Final = r"""
 record fact pid_file; cat "$1/postmaster.pid"
 record fact free; df -Pk "$1" "$1/pg_wal/"
@@ -168,11 +168,23 @@ class ServerSession:
         server.free_bytes = min((int(kilobytes) << 10 for kilobytes in free_kb), default=None)
         for rule in server.hba:
             rule.source = _with_prefix(rule.source)
+        if not server.is_standby:
+            server.roles = await self._roles()
         self._host.facts.server = server
         self._postgres.fact.files = [
             printable(named[key]) for key in ("config_file", "hba_file", "ident_file") if key in named
         ]
         return named
+
+    async def _roles(self) -> list[RoleFact] | None:
+        """Return every role, or None. A partial list would make a lab take the other roles for absent."""
+        subject = "PostgreSQL's roles and their grants"
+        answer = await self._query(subject, f"{ROLES} AND (SELECT count(*) FROM pg_roles) <= {_ROLES_MAX}")
+        try:
+            return TypeAdapter(list[RoleFact]).validate_json(answer)
+        except ValidationError:
+            self._host.facts.unobserved.append(subject)
+            return None
 
     def _ways_in(self, pid_file: list[str]) -> list[dict[str, str]]:
         """Return the libpq options of each local login to try, from the lines of postmaster.pid.
@@ -234,7 +246,7 @@ class ServerSession:
         self._host.facts.missing_libraries = sorted(missing)
         if self._host.facts.is_standby:
             return
-        self._host.facts.unlogged_table = printable(await self._query(subject, _UNLOGGED, databases))
+        self._host.facts.unlogged_table = printable(await self._query(subject, UNLOGGED, databases))
         if auth_function:
             await self._observe_auth_function(databases, *auth_function)
 

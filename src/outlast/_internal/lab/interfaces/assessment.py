@@ -48,6 +48,7 @@ class FailureMode:
         duties: What the drill must prove, if it is a step of the tour.
         detours: The nodes to lose instead, if a step of the tour cannot make its own node the primary.
         covered_by: The failures that together make this one needless. If they can run, it runs only by name.
+        guesses: What a lab supplies in place of the user's files, if that can decide this failure's result.
     """
 
     drill: DrillSpec
@@ -68,6 +69,7 @@ class FailureMode:
     duties: tuple[HostDuty, ...] = ()
     detours: tuple[str, ...] = ()
     covered_by: tuple[str, ...] = ()
+    guesses: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -69,6 +69,7 @@ from outlast._internal.places.as_written.running.cluster import StackCluster, Sw
 from outlast._internal.places.as_written.sandbox import hosts, roots
 from outlast._internal.places.as_written.scenarios.differing_hosts import RepeatedFailures
 from outlast._internal.places.as_written.scenarios.failures import StackFailures
+from outlast._internal.places.as_written.scenarios.guesses import with_guesses
 from outlast._internal.places.as_written.section import (
     OWN_BUILDS,
     SETTABLE,
@@ -85,6 +86,7 @@ from outlast._internal.places.as_written.software.postgres_features import provi
 from outlast._internal.places.as_written.software.upgrade import patroni_upgrade
 from outlast._internal.places.as_written.startup.installation import Installation
 from outlast._internal.places.as_written.startup.named_objects import add_named_objects
+from outlast._internal.places.as_written.startup.observed_catalog import match_observed_catalog
 from outlast._internal.places.as_written.startup.obstacles import (
     require_backends,
     require_client_rule,
@@ -271,7 +273,7 @@ class AsWrittenSystem(System[StackCluster]):
         """Return the failure scenarios that an assessment tests on this cluster."""
         catalog = StackFailures(spec)
         listed = with_tour(catalog)
-        return (*listed, *RepeatedFailures(catalog, listed).failures)
+        return with_guesses((*listed, *RepeatedFailures(catalog, listed).failures), stack_of(spec))
 
     def untested_failures(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
         """Return what an assessment leaves out."""
@@ -428,6 +430,7 @@ class AsWrittenSystem(System[StackCluster]):
     async def load_user_data(self, cluster: StackCluster, progress: Progress) -> None:
         await load_data(cluster, progress)
         await add_named_objects(cluster)
+        await match_observed_catalog(cluster, stack_of(cluster.spec))
 
 
 def _ignore(_step: str) -> None:

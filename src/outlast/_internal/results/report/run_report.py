@@ -31,6 +31,7 @@ from outlast._internal.results.history.differences import SettingDifference, sto
 from outlast._internal.results.history.fast_forward import is_fast_forwarded
 from outlast._internal.results.history.history import FaultRecord, History
 from outlast._internal.results.history.op import Outcome
+from outlast._internal.results.history.review import SERVER_REVIEW
 from outlast._internal.results.history.store import RunDocument
 from outlast._internal.results.report.connections import ConnectionCounts
 from outlast._internal.results.report.fault_report import ending_note, span
@@ -227,6 +228,8 @@ class RunReport:
     """The version of each program that ran."""
     unobserved: str = ""
     """What the lab had to assume about the hosts of the user's deployment, or "" if it assumed nothing."""
+    server_review: JSON = None
+    """What SQL checks found on the servers before the faults, as a list of review items."""
 
     @property
     def downtime_s(self) -> Number | None:
@@ -282,6 +285,8 @@ class RunReport:
             "transitions differences logs refused lateness program checks",
             differences=run_entries(self.lab_differences, self.differences),
         )
+        if self.server_review:
+            document[SERVER_REVIEW] = self.server_review
         return document | document_of(self, "*expectation" if self.soak is None else "soak *expectation")
 
 
@@ -346,6 +351,7 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         postgresql=PostgresqlVersion.of(document.versions, document.cluster),
         versions=program_versions(document.versions),
         unobserved=unobserved_in(document.cluster),
+        server_review=notes.get(SERVER_REVIEW),
         load_s=round((history.end_ns - history.start_ns) / NS_PER_S, 3) if history.end_ns else None,
         load_end=LoadEnd.stored(notes),
         operator=OperatorReport.of(history, document),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -26,19 +27,25 @@ def observed_problems(stack: Stack) -> list[FactProblem]:
     return problems_of(stack.observed.hosts)
 
 
+def review_item(problem: FactProblem, source: str) -> ReviewItem:
+    """Return a problem as a finding of the review. ``source`` takes the place of a file's name."""
+    return ReviewItem(
+        file=source,
+        line=None,
+        severity=problem.severity,
+        summary=problem.text("summary"),
+        consequence=problem.text("consequence"),
+        correction=problem.text("correction"),
+        cost=problem.text("cost"),
+        rule=problem.rule,
+    )
+
+
 def review_facts(stack: Stack) -> Iterator[ReviewItem]:
     """Yield review findings for the problems observed on the real hosts. Editing the copied files cannot fix these."""
     for problem in observed_problems(stack):
-        yield ReviewItem(
-            file=str(Path(stack.origin, FACTS_FILE)),
-            line=None,
-            severity=problem.severity,
-            summary=problem.text("summary"),
-            consequence=problem.text("consequence"),
-            correction=problem.text("correction") + COLLECT_AGAIN * problem.is_error,
-            cost=problem.text("cost"),
-            rule=problem.rule,
-        )
+        item = review_item(problem, str(Path(stack.origin, FACTS_FILE)))
+        yield replace(item, correction=item.correction + COLLECT_AGAIN * problem.is_error)
     if stack.observed and (subjects := unobserved(stack)):
         yield ReviewItem(
             file=str(Path(stack.origin, FACTS_FILE)),

@@ -16,7 +16,7 @@ from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
 from outlast._internal.deployment.loose.files import LooseFile, gather
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.etcd import members_in
-from outlast._internal.deployment.services import HostService, running, supply_units
+from outlast._internal.deployment.services import HostService, running, supply_packaged_units
 from outlast._internal.deployment.stack.clusters import UserCluster
 
 _PROGRAMS: Final = {"repmgr": "repmgrd", "postgresql": "postgres"}
@@ -53,8 +53,7 @@ def read_stray(file: FoundFile) -> Deployment:
 
 
 def _with_units(stack: Stack) -> Stack:
-    for host in stack.hosts:
-        supply_units(host)
+    supply_packaged_units(stack.hosts)
     return stack
 
 

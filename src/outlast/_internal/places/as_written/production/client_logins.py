@@ -28,6 +28,7 @@ from outlast._internal.places.as_written.production.entry import (
     virtual_addresses,
 )
 from outlast._internal.places.as_written.production.named_entry import NamedEntry, dissenters
+from outlast._internal.places.as_written.production.observed import lacks_database, lacks_role
 from outlast._internal.places.as_written.section import facts_of
 from outlast._internal.results.history.features import FeatureKind
 
@@ -150,6 +151,10 @@ class ClientLogins:
         entry = replace(
             entry, options={"user": user, "dbname": name}, suspects=entry.suspects or dissenters(covering)
         )
+        if user != self._spec.user and lacks_role(self._stack, user):
+            return replace(entry, obstacle=f"your servers have no role {user}")
+        if database != self._spec.database and lacks_database(self._stack, database):
+            return replace(entry, obstacle=f"your servers have no database {database}")
         is_listed = any(user in secrets for secrets in self._secrets.values())
         usable = [rule for rule in rules if rule.method in PASSWORD_METHODS]
         if rules and not usable:

@@ -10,6 +10,7 @@ from typing import Any, Final
 from outlast._internal.deployment.formats.settings import FileSettings
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.places.as_written.production.observed import observed_slots
 from outlast._internal.places.as_written.production.settings import server_settings
 from outlast._internal.results.history.features import FeatureKind
 
@@ -40,6 +41,16 @@ class NamedSlot:
 
 
 def named_slots(stack: Stack) -> list[NamedSlot]:
+    """Return the slots in Patroni's files, and the logical slots that ``outlast collect`` saw."""
+    slots = {slot.name: slot for slot in _stated_slots(stack)}
+    for seen in observed_slots(stack):
+        if seen.is_logical and seen.name not in slots:
+            obstacle = _obstacle_to_creating(stack, seen.name)
+            slots[seen.name] = NamedSlot(seen.name, seen.database or "postgres", False, obstacle)
+    return list(slots.values())
+
+
+def _stated_slots(stack: Stack) -> list[NamedSlot]:
     """Return the slots in the dynamic configuration and in each node's file, without the members' own."""
     patroni = Deployment.of(stack).patroni
     if not patroni.members:

@@ -4,16 +4,19 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from outlast._internal.base.wording import joined
-from outlast._internal.deployment.facts.model import FACTS_FILE, RoleSetting, ServerFact
+from outlast._internal.deployment.facts.model import (
+    DATABASES_LISTED_MAX,
+    FACTS_FILE,
+    RoleFact,
+    RoleSetting,
+    ServerFact,
+    SlotFact,
+)
 from outlast._internal.deployment.hosts import HostFile, Stack
 from outlast._internal.lab.interfaces.assessment import Remedy
 from outlast._internal.review.files.observed import observed_problems
-
-if TYPE_CHECKING:
-    pass
 
 
 def correction_steps(stack: Stack) -> list[str]:
@@ -75,8 +78,37 @@ def withhold_programs(stack: Stack) -> None:
 def _primary(stack: Stack) -> ServerFact | None:
     """Return the server observed as the primary, or else the first standby. A lab may have another primary."""
     hosts = [stack.observed.host(host.name) for host in stack.hosts] if stack.observed else []
-    servers = [host.server for host in hosts if host and host.server]
-    return min(servers, key=lambda server: server.is_standby, default=None)
+    nodes = [host for host in hosts if host and (host.is_primary or host.is_standby)]
+    return min(nodes, key=lambda node: node.is_standby).server if nodes else None
+
+
+def has_catalog(stack: Stack) -> bool:
+    """Return whether any of the user's servers was observed."""
+    return _primary(stack) is not None
+
+
+def observed_roles(stack: Stack) -> dict[str, RoleFact]:
+    """Return all of production's roles by name, or {} if they were not observed."""
+    server = _primary(stack)
+    return {role.name: role for role in server.roles or ()} if server else {}
+
+
+def lacks_role(stack: Stack, name: str) -> bool:
+    """Return whether a role was seen to be absent."""
+    roles = observed_roles(stack)
+    return bool(roles) and name not in roles
+
+
+def lacks_database(stack: Stack, name: str) -> bool:
+    """Return whether a database was seen to be absent."""
+    databases = server.database_owners if (server := _primary(stack)) else {}
+    return 0 < len(databases) < DATABASES_LISTED_MAX and name not in databases
+
+
+def observed_slots(stack: Stack) -> list[SlotFact]:
+    """Return the primary's usable, permanent replication slots."""
+    slots = server.slots if (server := _primary(stack)) else []
+    return [slot for slot in slots if not slot.is_temporary and not slot.is_lost]
 
 
 def wal_bytes_per_s(stack: Stack) -> int:

@@ -17,7 +17,7 @@ from outlast._internal.deployment.loose.saving import read_saved_differences
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.keepalived import keepalived_of
 from outlast._internal.deployment.model.patroni import local_config
-from outlast._internal.deployment.services import running, supply_units
+from outlast._internal.deployment.services import running, supply_packaged_units
 from outlast._internal.deployment.stack import facts
 from outlast._internal.deployment.stack.clusters import find_clusters
 from outlast._internal.deployment.stack.first_boot import supply_first_boots
@@ -113,8 +113,7 @@ def read_stack(
     observed.withhold_programs(stack)
     note_gaps(stack)
     stack.gaps += lab_gaps(stack)
-    for host in stack.hosts:
-        supply_units(host)
+    supply_packaged_units(stack.hosts)
     if not running(stack, "patroni", "postgres"):
         raise ConfigError(
             "no host starts Patroni or PostgreSQL",

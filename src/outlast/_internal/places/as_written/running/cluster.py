@@ -38,6 +38,7 @@ from outlast._internal.places.as_written.running.control import HostControl
 from outlast._internal.places.as_written.running.entries import probed_entries
 from outlast._internal.places.as_written.running.hop_layout import current_layout
 from outlast._internal.places.as_written.running.runbook import LabRunbook
+from outlast._internal.places.as_written.running.server_review import server_review_notes
 from outlast._internal.places.as_written.sandbox import hosts
 from outlast._internal.places.as_written.section import ROUTE
 from outlast._internal.postgres.features.servers import FeaturedServers
@@ -343,6 +344,8 @@ class StackCluster(HostControl, FeaturedServers):
         self._recordings = recordings
         try:
             await asyncio.gather(*(self.started_at(node.name) for node in self.spec.nodes))
+            found = await server_review_notes(self, self.spec, self.facts.get("ignore", ()))
+            self.run_notes = {**self.run_notes, **found}
             await work
         finally:
             self._recordings = None

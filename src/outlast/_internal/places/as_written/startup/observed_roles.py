@@ -1,4 +1,4 @@
-"""Recreates production's role settings and PgBouncer's ``auth_query`` in a new lab's database."""
+"""Recreates production's roles and PgBouncer's ``auth_query`` in a new lab's database."""
 
 from __future__ import annotations
 
@@ -14,24 +14,10 @@ from outlast._internal.deployment.model.pgbouncer import pgbouncer_of
 from outlast._internal.deployment.services import running
 from outlast._internal.deployment.settings import auth_function_name
 from outlast._internal.places.as_written.production.auth_query import auth_users
-from outlast._internal.places.as_written.production.observed import role_settings
 from outlast._internal.places.as_written.running.cluster import StackCluster
+from outlast._internal.places.as_written.startup.observed_catalog import add_missing_roles
 
 TIMEOUT_S: Final = 30.0
-_APPLIED: Final = (
-    "synchronous_commit",
-    "lock_timeout",
-    "idle_in_transaction_session_timeout",
-    "idle_session_timeout",
-    "tcp_user_timeout",
-    "tcp_keepalives_idle",
-    "tcp_keepalives_interval",
-    "tcp_keepalives_count",
-)
-"""The role settings that are copied to the lab, because they affect a failover.
-
-Other settings, such as search_path, are specific to the user's application.
-"""
 _DEFINITION: Final = """
 SELECT pg_get_functiondef(pg_proc.oid) FROM pg_proc JOIN pg_namespace ON pg_namespace.oid = pronamespace
 WHERE nspname = %s AND proname = %s
@@ -39,30 +25,12 @@ WHERE nspname = %s AND proname = %s
 
 
 async def add_observed_roles(cluster: StackCluster, stack: Stack, node: str) -> None:
-    """Apply production's role settings, and set up ``auth_query``. Raises ClusterError or psycopg.Error.
+    """Add production's roles, and set up ``auth_query``. Raises ClusterError or psycopg.Error.
 
     `node` must be the primary, and the workload's role and database must already exist.
     """
-    spec = cluster.spec
-    settings = [
-        setting
-        for setting in role_settings(stack)
-        if setting.name in _APPLIED
-        and setting.role in ("", spec.user)
-        and setting.database in ("", spec.database)
-    ]
-    for setting in settings:
-        scope = sql.SQL("ROLE {}").format(sql.Identifier(setting.role) if setting.role else sql.SQL("ALL"))
-        scope += (
-            sql.SQL(" IN DATABASE {}").format(sql.Identifier(setting.database))
-            if setting.database
-            else sql.SQL("")
-        )
-        async with await cluster.connect(node, timeout_s=TIMEOUT_S) as connection:
-            await connection.execute(
-                sql.SQL("ALTER {} SET {} = {}").format(scope, sql.Identifier(setting.name), setting.value)
-            )
     await _add_auth_query(cluster, stack, node)
+    await add_missing_roles(cluster, stack, node)
 
 
 async def _add_auth_query(cluster: StackCluster, stack: Stack, node: str) -> None:
