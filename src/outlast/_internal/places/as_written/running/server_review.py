@@ -48,7 +48,7 @@ SELECT name, CASE name WHEN 'synchronous_commit' THEN f.setting ELSE s.setting E
 FROM pg_file_settings f JOIN pg_settings s USING (name) WHERE applied AND f.sourcefile LIKE '%.auto.conf'
   AND name IN ('fsync', 'full_page_writes', 'synchronous_commit', 'default_transaction_read_only')
 """
-"""Returns what ALTER SYSTEM has set. Outlast's sessions have their own synchronous_commit, so that comes from the file."""
+"""Returns what ALTER SYSTEM has set. synchronous_commit comes from the file, because the session overrides it."""
 
 
 async def server_review_notes(
