@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import chain
 from pathlib import Path
+from statistics import multimode
 from typing import Final
 
 from benchmarks.case import Case
@@ -73,7 +74,7 @@ def shares(corpus: Mapping[str, CorpusCase], runs: Mapping[str, DetectionRun]) -
             run, control = runs[name], controls.get(case.cluster, DetectionRun())
             found = _new(run.findings, control.findings) if run.verdict == "fail" else []
             by_labs.append(_score(case, found))
-            with_review.append(_score(case, found + _new(run.errors, control.errors)))
+            with_review.append(_score(case, found, _new(run.errors, control.errors)))
             inconclusive.append(run.verdict != "pass" and not found)
     for how, scores in (("by the labs alone", by_labs), ("with the review", with_review)):
         yield from _share(f"caught {how}", [score.is_caught for score in scores])
@@ -90,9 +91,18 @@ def _new(found: Mapping[str, list[str]], control: Mapping[str, list[str]]) -> li
     return [hosts for finding, hosts in found.items() if control.get(finding) != hosts]
 
 
-def _score(case: CorpusCase, found: Sequence[list[str]]) -> MistakeScore:
-    is_named = not case.hosts or any(host in case.hosts for host in chain(*found))
-    return MistakeScore(is_caught=bool(found), has_right_host=bool(found) and is_named)
+def _score(case: CorpusCase, found: Sequence[list[str]], errors: Sequence[list[str]] = ()) -> MistakeScore:
+    is_caught = bool(found or errors)
+    is_named = not case.hosts or not _blamed(found, errors).isdisjoint(case.hosts)
+    return MistakeScore(is_caught, has_right_host=is_caught and is_named)
+
+
+def _blamed(found: Iterable[list[str]], errors: Iterable[list[str]]) -> set[str]:
+    """Return the hosts of the errors, and those that the labs name most often.
+
+    One mistake can fail a duty of every host, so that merely being named proves little.
+    """
+    return {*multimode(chain(*found)), *chain(*errors)}
 
 
 def _harm_drills(corpus: DetectionCorpus, store: DetectionStore) -> Iterator[Case]:
@@ -118,7 +128,7 @@ def _harm_drills(corpus: DetectionCorpus, store: DetectionStore) -> Iterator[Cas
 
 def _announced(title: str, run: DetectionRun) -> Case:
     """Return a run's row. Also print it at once, because the whole benchmark can take hours."""
-    named = sorted(set(chain(*run.findings.values(), *run.errors.values())))
+    named = sorted(_blamed(run.findings.values(), run.errors.values()))
     details = {"found": list(run.findings), "review": list(run.errors), "named": named}
     parts = [f"{label}: {', '.join(items)}" for label, items in details.items() if items]
     text = "; ".join(filter(None, [f"{title}: {run.verdict}", run.reason, *parts]))

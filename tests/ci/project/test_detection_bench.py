@@ -93,7 +93,11 @@ ON_DB2 = DetectionRun("fail", findings={"rejoins (db2)": ["db2"]})
     [
         # By the labs, and its host; with the review, and its host; inconclusive; false alarm, inconclusive.
         (ON_DB2, DetectionRun(), [1, 1, 1, 1, 0, 0, 0]),
-        (DetectionRun("fail", findings={"follows (db1)": ["db1"]}), DetectionRun(), [1, 0, 1, 0, 0, 0, 0]),
+        (
+            DetectionRun("fail", findings={"follows": ["db1", "db2"], "rejoins": ["db1"]}),
+            DetectionRun(),
+            [1, 0, 1, 0, 0, 0, 0],
+        ),
         (DetectionRun("refused", errors={"rule": ["db2"]}), DetectionRun(), [0, 0, 1, 1, 1, 0, 0]),
         (DetectionRun("unknown"), DetectionRun("unknown"), [0, 0, 0, 0, 1, 0, 1]),
         (DetectionRun(), DetectionRun(errors={"rule": []}), [0, 0, 0, 0, 0, 1, 0]),

@@ -5,7 +5,7 @@ from dataclasses import replace
 from xml.etree import ElementTree
 
 import pytest
-from assessments import SWITCHOVER, SYNC, failing_assessment, nine_hosts
+from assessments import LOSS, SWITCHOVER, SYNC, failing_assessment, nine_hosts
 from rich.console import Console
 
 from outlast._internal.assess.report import document, html, junit, print_assessment
@@ -16,7 +16,9 @@ from outlast._internal.results.history.assessment import FindingKind
 from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.report.lines import Lines
 
-TOURED = failing_assessment(coverage=nine_hosts())
+TOURED = failing_assessment(
+    coverage=nine_hosts(), findings=(replace(LOSS, summary="db2 refuses replication"),)
+)
 
 
 def printed(show, *arguments, **options):
@@ -46,6 +48,21 @@ def test_nine_hosts_fit_the_terminal_and_no_cell_is_lost(width, suffix):
 def test_labels_stay_in_their_cells_if_there_is_room():
     text = matrix([cell for cell in nine_hosts() if cell.host.startswith("db")], 80)
     assert "takes over 21.4 s 22.0 s 2.5 s by switchover follows FAIL under db2" in " ".join(text.split())
+
+
+def test_the_matrix_does_not_depend_on_the_order_of_the_steps():
+    cells = [cell for cell in nine_hosts() if cell.host.startswith("db")]
+    assert matrix(cells[::-1], 80) == matrix(cells, 80)
+
+
+def test_a_guess_is_stated_once_and_marks_its_rows_even_if_they_are_folded():
+    guessed = replace(SWITCHOVER, guesses=("the lab supplied patroni.service",))
+    assessment = failing_assessment(tested=(guessed,) * 5)
+    summary = printed(print_assessment_summary, assessment, "last")
+    assert "All 5 passed [1]" in summary and guessed.guesses[0] in junit(assessment)
+    for report in (summary, printed(print_assessment, assessment), html(assessment)):
+        assert report.count("[1] Depends on a guess: the lab supplied patroni.service.") == 1
+        assert report is summary or report.count(f"{guessed.title} [1]") == 5
 
 
 def test_each_report_counts_the_duties_and_gives_a_shared_reason_once():

@@ -4,9 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Final
 
 from outlast._internal.assess.report.wording import listed, seconds, sentence
-from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty
+from outlast._internal.results.history.coverage import (
+    FOLLOWS,
+    LOSS_SURVIVED,
+    REJOINS,
+    TAKES_OVER,
+    WHOLE_CLUSTER,
+    HostDuty,
+)
+
+_FIRST_ROWS: Final = (TAKES_OVER, FOLLOWS, REJOINS, LOSS_SURVIVED)
+_NAMED_CELLS_MAX: Final = 6
+"""If more cells than this are untested for one reason, they are counted instead of named."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,17 +36,20 @@ class DutyMatrix:
 
 
 def duty_matrix(coverage: Sequence[HostDuty]) -> DutyMatrix:
-    matrix = DutyMatrix([], {}, [])
     if all(cell.state == "untested" for cell in coverage):
-        return matrix
-    for cell in coverage:
-        if cell.host == WHOLE_CLUSTER:
-            matrix.shared.append(cell)
-            continue
-        matrix.rows.setdefault(cell.duty, {})[cell.host] = cell
-        if cell.host not in matrix.hosts:
-            matrix.hosts.append(cell.host)
-    return matrix
+        return DutyMatrix([], {}, [])
+    own = [cell for cell in coverage if cell.host != WHOLE_CLUSTER]
+    rows: dict[str, dict[str, HostDuty]] = {}
+    for cell in sorted(own, key=_row_order):
+        rows.setdefault(cell.duty, {})[cell.host] = cell
+    shared = [cell for cell in coverage if cell.host == WHOLE_CLUSTER]
+    return DutyMatrix(sorted({cell.host for cell in own}), rows, shared)
+
+
+def _row_order(cell: HostDuty) -> tuple[int, str]:
+    """Put the duties of nodes first, and keep those of one program together."""
+    rank = _FIRST_ROWS.index(cell.duty) if cell.duty in _FIRST_ROWS else len(_FIRST_ROWS)
+    return rank, cell.duty.partition(" ")[0]
 
 
 def is_failing(cell: HostDuty) -> bool:
@@ -60,7 +75,10 @@ def duty_names(cells: Sequence[HostDuty]) -> str:
     for cell in cells:
         hosts.setdefault(cell.duty, []).append(cell.host)
     return listed(
-        [duty if own == [WHOLE_CLUSTER] else f"{duty} ({', '.join(own)})" for duty, own in hosts.items()]
+        [
+            duty if own == [WHOLE_CLUSTER] else f"{duty} ({', '.join(sorted(own))})"
+            for duty, own in hosts.items()
+        ]
     )
 
 
@@ -77,11 +95,23 @@ def unproved_duties(coverage: Sequence[HostDuty]) -> list[tuple[HostDuty, str]]:
 
 
 def _explanation(cells: Sequence[HostDuty]) -> str:
-    text = duty_names(cells)
+    is_pending = all(cell.state == "untested" and cell.is_testable for cell in cells)
+    text = f"{len(cells)} duties" if is_pending and len(cells) > _NAMED_CELLS_MAX else duty_names(cells)
     if reason := cells[0].reason:
         text += f": {sentence(reason)}"
     steps = dict.fromkeys(cell.step for cell in cells if cell.step and cell.state == "failed")
     return f"{text} [{', '.join(steps)}]" if steps else text
+
+
+def without_duty_reasons(summary: str, coverage: Sequence[HostDuty]) -> str:
+    """Return a finding's summary, or a reference to the failed duties if it only repeats their reasons."""
+    cells = [cell for cell in coverage if cell.state == "failed" and cell.reason and cell.reason in summary]
+    rest = summary
+    for cell in cells:
+        rest = rest.replace(cell.reason, "")
+    if not cells or rest.strip("; "):
+        return summary
+    return f"Failed, as explained below the matrix: {duty_names(cells)}"
 
 
 def duty_counts(coverage: Sequence[HostDuty]) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from outlast._internal.assess.report.duties import without_duty_reasons
 from outlast._internal.assess.report.labels import FINDING_TITLES, is_simulated, proof_text
 from outlast._internal.assess.report.wording import count, seconds, sentence
 from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind, TriedRemedy
@@ -26,6 +27,7 @@ class FindingEntry:
         is_recommendation: Whether the recommended change is exactly this finding's fix. The diff is then
             shown under the recommended change.
         advice: The advice for the user's program, without the parts that an earlier finding shows.
+        summary: The summary, without the reasons that the matrix of duties shows.
     """
 
     number: int
@@ -38,6 +40,7 @@ class FindingEntry:
     is_recommended: bool
     is_recommendation: bool
     advice: str = ""
+    summary: str = ""
 
     @property
     def proof(self) -> str:
@@ -109,6 +112,7 @@ def finding_entries(assessment: Assessment) -> list[FindingEntry]:
                 and fix.items() <= recommended.items(),
                 is_recommendation=bool(fix) and fix == recommended,
                 advice=advice[number - 1],
+                summary=without_duty_reasons(finding.summary, assessment.coverage),
             )
         )
     return entries

@@ -56,6 +56,7 @@ def junit(assessment: Assessment) -> str:
     for failure in assessment.tested:
         figures[f"{failure.name}.acked_lost"] = failure.acked_lost
         figures[f"{failure.name}.outage_s"] = failure.outage_s
+        figures[f"{failure.name}.guesses"] = "; ".join(failure.guesses) or None
     name = f"assess {assessment.cluster}"
     return junit_xml([suite_element(name, cases, assessment.duration_s, started_at(assessment), figures)])
 

@@ -12,6 +12,7 @@ from outlast._internal.assess.report.changes import (
 )
 from outlast._internal.assess.report.exceptions import acceptance_notes, listed_failures
 from outlast._internal.assess.report.findings import finding_entries, rerun_result
+from outlast._internal.assess.report.guesses import guess_marks, with_guesses
 from outlast._internal.assess.report.labels import verdict_label
 from outlast._internal.assess.report.setbacks import setback_lines
 from outlast._internal.assess.report.timeline import draw_timeline
@@ -36,6 +37,8 @@ def html(assessment: Assessment) -> str:
         unverified_advice=summary.unverified_advice(assessment),
         before_after=before_after(assessment),
         started=summary.started_at(assessment),
+        guesses=guess_marks(listed_failures(assessment)),
+        with_guesses=with_guesses,
         duties=duties,
         setbacks=setback_lines(assessment),
         rows=recovery.recovery_rows(assessment),

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from outlast._internal.assess.report.columns import add_columns
 from outlast._internal.assess.report.exceptions import is_downtime_excused, longest_judged_s, remaining_risks
+from outlast._internal.assess.report.guesses import add_guesses, guess_marks, with_guesses
 from outlast._internal.assess.report.recovery import (
     RecoveryCell,
     RecoveryRow,
@@ -47,7 +48,8 @@ def add_summary_table(out: Lines, assessment: Assessment, rows_max: int) -> None
         passed = []
     notable = [row for row in rows if row not in passed]
     new = [failure for failure in only_with_fix(assessment) if failure.fails_with or not rows]
-    singles = [_row(row, assessment) for row in notable]
+    guesses = guess_marks(row.failure for row in (*notable[:rows_max], *passed))
+    singles = [_row(row, assessment, guesses) for row in notable]
     singles += [_row_with_fix_only(failure, assessment) for failure in new]
     table = [
         [(text, "bold") for text in ("Failure", "Data loss (RPO)", "Downtime (RTO)", "With the fix")],
@@ -60,7 +62,7 @@ def add_summary_table(out: Lines, assessment: Assessment, rows_max: int) -> None
     if hidden := len(singles[rows_max:]):
         table.append([(f"{hidden} more: see the report", "yellow"), _EMPTY, _EMPTY, _EMPTY])
     if passed:
-        table.append(_collapsed([row.failure for row in passed], assessment, are_all=not notable))
+        table.append(_collapsed([row.failure for row in passed], assessment, guesses, are_all=not notable))
     out.line()
     add_columns(out, table if assessment.tested_with_fix else [cells[:-1] for cells in table])
     shown = [row.failure for row in notable[:rows_max]]
@@ -70,6 +72,7 @@ def add_summary_table(out: Lines, assessment: Assessment, rows_max: int) -> None
         out.prose("Outlast stopped waiting before the outage ended.", "dim", ("> ", "dim"))
     if counts_from_healing(shown):
         out.prose(AFTER_HEALING, "dim", ("* ", "dim"))
+    add_guesses(out, guesses)
 
 
 def cell_span(measured: RecoveryCell, footnote: str = "", *, is_accepted: bool = False) -> Span:
@@ -88,7 +91,7 @@ def _is_unremarkable(row: RecoveryRow) -> bool:
     return has_passed and is_plain
 
 
-def _row(row: RecoveryRow, assessment: Assessment) -> list[Span]:
+def _row(row: RecoveryRow, assessment: Assessment, guesses: Mapping[str, str]) -> list[Span]:
     failure = row.failure
     marks = ["split brain" if row.two_writers else other_problem(failure)]
     if failure in remaining_risks(assessment):
@@ -109,7 +112,7 @@ def _row(row: RecoveryRow, assessment: Assessment) -> list[Span]:
     if row.failed and row.rpo.met is not False and not is_late:
         label += " [FAIL]"  # neither figure carries the mark
     return [
-        (label, "red" if row.failed else ""),
+        (with_guesses(label, [failure], guesses), "red" if row.failed else ""),
         cell_span(row.rpo, is_accepted=failure.accepted),
         cell_span(
             RecoveryCell(judged_downtime(failure), failure.meets_rto),
@@ -123,7 +126,9 @@ def _row_with_fix_only(failure: TestedFailure, assessment: Assessment) -> list[S
     return [(failure.name, ""), ("not run", ""), _EMPTY, cell_span(cell_with_fix(assessment, failure.name))]
 
 
-def _collapsed(passed: Sequence[TestedFailure], assessment: Assessment, *, are_all: bool) -> list[Span]:
+def _collapsed(
+    passed: Sequence[TestedFailure], assessment: Assessment, guesses: Mapping[str, str], *, are_all: bool
+) -> list[Span]:
     names = {failure.name for failure in passed}
     after = [failure for failure in assessment.tested_with_fix if failure.name in names]
     clean = [failure for failure in after if cell_with_fix(assessment, failure.name).met and not failure.note]
@@ -132,7 +137,12 @@ def _collapsed(passed: Sequence[TestedFailure], assessment: Assessment, *, are_a
     else:
         with_fix = (f"{len(clean)} of {len(passed)} passed", "yellow")
     label = f"All {len(passed)} passed" if are_all else f"{len(passed)} more passed"
-    return [(label, ""), ("none", "green"), (_up_to(passed), "green"), with_fix]
+    return [
+        (with_guesses(label, passed, guesses), ""),
+        ("none", "green"),
+        (_up_to(passed), "green"),
+        with_fix,
+    ]
 
 
 def _up_to(failures: Sequence[TestedFailure]) -> str:

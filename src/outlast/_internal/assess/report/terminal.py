@@ -26,6 +26,7 @@ from outlast._internal.assess.report.exceptions import (
     notes_besides_waits,
 )
 from outlast._internal.assess.report.findings import FindingEntry, finding_entries, rerun_result
+from outlast._internal.assess.report.guesses import add_guesses, guess_marks, with_guesses
 from outlast._internal.assess.report.headline import add_headline
 from outlast._internal.assess.report.labels import proof_text
 from outlast._internal.assess.report.recovery import (
@@ -178,9 +179,11 @@ def _recovery_table(out: Lines, assessment: Assessment, verbose: bool) -> None:
         [("Failure", "bold"), ("Data loss (RPO)", "bold"), ("Downtime (RTO)", "bold")],
         [(text, "dim") for text in ("Your objective", rpo_objective(objectives), rto_objective(objectives))],
     ]
+    guesses = guess_marks(row.failure for row in rows)
     for row in rows:
         problem = "split brain" if row.two_writers else other_problem(row.failure)
         title = f"{row.title} ({problem})" if problem else row.title
+        title = with_guesses(title, [row.failure], guesses)
         downtime = cell_span(row.rto, row.footnote, is_accepted=is_downtime_excused(row.failure))
         table.append([(title, ""), cell_span(row.rpo, is_accepted=row.failure.accepted), downtime])
     if assessment.tested_with_fix:
@@ -198,6 +201,7 @@ def _recovery_table(out: Lines, assessment: Assessment, verbose: bool) -> None:
         out.prose(sentence(note), "dim", (f"[{letter}] ", "dim"))
     if counts_from_healing(assessment.tested_with_fix):
         out.prose(AFTER_HEALING, "dim", ("* ", "dim"))
+    add_guesses(out, guesses)
 
 
 def _finding(out: Lines, entry: FindingEntry, verbose: bool, *, is_programs: bool) -> None:
@@ -207,7 +211,7 @@ def _finding(out: Lines, entry: FindingEntry, verbose: bool, *, is_programs: boo
     out.prose(
         f"{entry.title}: {', '.join((entry.status, *entry.marks))}", style, (f"{entry.number}. ", style)
     )
-    out.prose(sentence(finding.summary), lead=("   ", ""))
+    out.prose(sentence(entry.summary), lead=("   ", ""))
     others = finding.other_failures
     is_full = verbose or is_programs
     out.field("Failure", finding.failure + (f" (and {len(others)} more)" if others and not is_full else ""))
