@@ -6,7 +6,8 @@ import asyncio
 import contextlib
 from collections import defaultdict
 from collections.abc import AsyncIterator, Iterable
-from typing import Final, NamedTuple
+from dataclasses import dataclass
+from typing import Final
 
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.errors import ClusterError, HostError
@@ -16,12 +17,15 @@ from outlast._internal.results.history.features import FeatureState
 
 PERIOD_S_MIN: Final = 1.0
 SAMPLES_PER_S_MAX: Final = 3
+PROMPT_S_MAX: Final = 1.5
+"""A probe that takes longer has waited out an outage, for example in a pooler's queue."""
 
 
-class _EntrySample(NamedTuple):
+@dataclass(slots=True)
+class _EntrySample:
     start_ns: int
-    end_ns: int
-    works: bool
+    end_ns: int | None = None
+    works: bool | None = None
 
 
 class EntryDowntimes:
@@ -58,16 +62,24 @@ class EntryDowntimes:
 
     async def recorded(self, route: str, probe: EntryProbe) -> FeatureState:
         """Run a probe, and record its result."""
-        start_ns, state = now_ns(), await probe()
-        self._samples[route].append(_EntrySample(start_ns, now_ns(), bool(state.level)))
+        sample = _EntrySample(now_ns())
+        self._samples[route].append(sample)
+        try:
+            state = await probe()
+        finally:
+            sample.end_ns = now_ns()
+        sample.works = bool(state.level)
         return state
 
     def longest_s(self, route: str, since_ns: int) -> float:
-        """Return the longest time after ``since_ns`` from a failed probe to the next success, or until now."""
+        """Return the longest time after ``since_ns`` from a failed or slow probe to the next success, or until now."""
         longest_s, down_ns = 0.0, None
-        for sample in sorted(sample for sample in self._samples[route] if sample.end_ns >= since_ns):
-            if not sample.works:
+        for sample in self._samples[route]:
+            end_ns = sample.end_ns or now_ns()
+            if end_ns < since_ns:
+                continue
+            if sample.works is False or seconds_between(sample.start_ns, end_ns) > PROMPT_S_MAX:
                 down_ns = down_ns or max(since_ns, sample.start_ns)
-            elif down_ns:
-                longest_s, down_ns = max(longest_s, seconds_between(down_ns, sample.end_ns)), None
+            if sample.works and down_ns:
+                longest_s, down_ns = max(longest_s, seconds_between(down_ns, end_ns)), None
         return round(max(longest_s, seconds_between(down_ns, now_ns()) if down_ns else 0), 1)

@@ -25,10 +25,16 @@ Attempts = Callable[[float], AsyncIterator[int]]
 
 @dataclass(frozen=True, slots=True)
 class _StepEnd:
-    """The state of the cluster after a step. ``affected`` has the members that are down or have a fault."""
+    """The state of the cluster after a step.
+
+    Attributes:
+        affected: The members that are down or have a fault.
+        lost: The affected members, without those on which only a service such as a proxy was stopped.
+    """
 
     primary: str | None
     affected: set[str]
+    lost: set[str]
     since_ns: int
     limit_s: float
     attempts: Attempts
@@ -80,9 +86,11 @@ class FeatureDuties:
     ) -> list[HostDuty]:
         """Wait for the features, and return their duties. See ``FeatureWatch.duties``."""
         view = await self._cluster.view()
-        affected = {name for fault in faults if fault.healed_ns is None for name in fault.targets}
-        affected |= {node.name for node in view.nodes if node.state == "unreachable"}
-        step = _StepEnd(view.primary, affected, since_ns, limit_s, attempts)
+        active = [fault for fault in faults if fault.healed_ns is None]
+        lost = {name for fault in active if fault.fault != "service_stop" for name in fault.targets}
+        lost |= {node.name for node in view.nodes if node.state == "unreachable"}
+        affected = lost.union(*(fault.targets for fault in active))
+        step = _StepEnd(view.primary, affected, lost, since_ns, limit_s, attempts)
         wanted = [state for state in self._before.values() if state.name not in self.failed]
         self._downtimes.is_paused = True
         try:
@@ -110,10 +118,13 @@ class FeatureDuties:
 
     async def _entry_duty(self, before: FeatureState, step: _StepEnd) -> HostDuty | None:
         entry = self._entries[before.name]
-        if not entry.can_serve_without(step.affected, self._cluster.spec):
+        gone = step.affected if entry.hosts or not entry.follows_writes else step.lost
+        if not entry.can_serve_without(gone, self._cluster.spec):
             return None
         left_s = step.limit_s - seconds_between(step.since_ns, now_ns())
-        async for _since_ns in step.attempts(max(left_s, ENTRY_WAIT_S_MIN)):
+        # If the workload itself has missed the limit, the question that remains is whether the entry recovers at all.
+        wait_s = max(left_s, ENTRY_WAIT_S_MIN) if left_s > 0 else self._features.features_wait_s
+        async for _since_ns in step.attempts(wait_s):
             state = await self._downtimes.recorded(entry.route, entry.probe)
             if state.level:
                 duty = replace(_duty(state, state.detail), state="proved")

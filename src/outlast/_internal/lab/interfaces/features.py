@@ -28,6 +28,7 @@ class ClientEntry:
         sample: A cheaper probe that measures the downtime, or None if repeated logins would disturb the cluster.
         culprit: Returns the host to blame if the entry does not work now, or "".
         route: A key that is equal for the entries that connect in the same way. They share their samples.
+        follows_writes: Whether the entry has the workload's address, so that the proxy for the writes must serve it.
     """
 
     kind: FeatureKind
@@ -37,6 +38,7 @@ class ClientEntry:
     sample: EntryProbe | None = None
     culprit: Callable[[], Awaitable[str]] = _no_host
     route: str = ""
+    follows_writes: bool = False
 
     def can_serve_without(self, affected: Collection[str], spec: ClusterSpec) -> bool:
         """Return whether the entry should still work while the ``affected`` members are down.

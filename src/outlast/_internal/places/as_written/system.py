@@ -85,7 +85,7 @@ from outlast._internal.places.as_written.software.patroni_changes import is_usab
 from outlast._internal.places.as_written.software.postgres_features import provide_features, require_features
 from outlast._internal.places.as_written.software.upgrade import patroni_upgrade
 from outlast._internal.places.as_written.startup.installation import Installation
-from outlast._internal.places.as_written.startup.named_objects import add_named_objects
+from outlast._internal.places.as_written.startup.named_objects import add_named_roles_and_slots
 from outlast._internal.places.as_written.startup.observed_catalog import match_observed_catalog
 from outlast._internal.places.as_written.startup.obstacles import (
     require_backends,
@@ -429,7 +429,7 @@ class AsWrittenSystem(System[StackCluster]):
 
     async def load_user_data(self, cluster: StackCluster, progress: Progress) -> None:
         await load_data(cluster, progress)
-        await add_named_objects(cluster)
+        await add_named_roles_and_slots(cluster)
         await match_observed_catalog(cluster, stack_of(cluster.spec))
 
 

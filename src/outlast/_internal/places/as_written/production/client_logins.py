@@ -155,6 +155,10 @@ class ClientLogins:
             return replace(entry, obstacle=f"your servers have no role {user}")
         if database != self._spec.database and lacks_database(self._stack, database):
             return replace(entry, obstacle=f"your servers have no database {database}")
+        if user != self._spec.user and lacks_role(self._stack, user):
+            return replace(entry, obstacle=f"your servers have no role {user}")
+        if database != self._spec.database and lacks_database(self._stack, database):
+            return replace(entry, obstacle=f"your servers have no database {database}")
         is_listed = any(user in secrets for secrets in self._secrets.values())
         usable = [rule for rule in rules if rule.method in PASSWORD_METHODS]
         if rules and not usable:

@@ -17,6 +17,7 @@ from outlast._internal.places.as_written.production.client_logins import ClientL
 from outlast._internal.places.as_written.production.client_ports import client_ports
 from outlast._internal.places.as_written.production.named_entry import NamedEntry
 from outlast._internal.places.as_written.production.named_slots import NamedSlot, named_slots
+from outlast._internal.places.as_written.production.observed import lacks_database, lacks_role
 from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty
 from outlast._internal.results.history.features import ARCHIVES, FeatureKind, duty_of, feature_name
 
@@ -51,6 +52,8 @@ class NamedFeatures:
             {slot.database for slot in slots if not slot.obstacle}
             - {"", "postgres", spec.database, *databases}
         )
+        roles = [role for role in roles if not lacks_role(stack, role)]
+        databases = [database for database in databases if not lacks_database(stack, database)]
         archives = any(
             node.may_lead and ServerParameters.of(node).archives for node in Deployment.of(stack).nodes
         )

@@ -51,6 +51,7 @@ def probed_entries(
             sample=None if has_pgpool and entry.kind not in _PORTS else probe.once,
             culprit=probe.culprit,
             route=probe.dsn,
+            follows_writes=options["hostaddr"] == conninfo_to_dict(workload_dsn)["hostaddr"],
         )
     return entries
 

@@ -40,6 +40,7 @@ from outlast._internal.places.as_written.sandbox.patroni_files import config_dir
 from outlast._internal.places.as_written.software.patroni_builds import INSTALLING, RAFT_VOTER
 from outlast._internal.places.as_written.startup.file_checks import objection
 from outlast._internal.places.as_written.startup.initdb_copy import sharing_initdb
+from outlast._internal.places.as_written.startup.named_objects import add_named_databases
 from outlast._internal.places.as_written.startup.observed_roles import add_observed_roles
 from outlast._internal.places.as_written.startup.start_logs import StartLogs, file_of
 from outlast._internal.postgres.builds.install import PostgresInstall
@@ -372,6 +373,7 @@ class Installation:
             await connection.execute(sql.SQL("ALTER DATABASE {} OWNER TO {}").format(database, role))
             if self._cluster.facts["manager"] == "patroni":
                 await self._add_pgpool_roles(connection)
+            await add_named_databases(self._cluster, connection)
             await add_observed_roles(self._cluster, self._stack, host.name)
             # Checkpoint now. Otherwise the first base backup can wait 90 s for a spread checkpoint of the new database.
             await connection.execute("CHECKPOINT")

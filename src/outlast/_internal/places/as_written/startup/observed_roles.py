@@ -43,7 +43,7 @@ async def _add_auth_query(cluster: StackCluster, stack: Stack, node: str) -> Non
             await connection.execute("SET log_statement = none; SET log_min_duration_statement = -1")
             if not (await connection.execute("SELECT FROM pg_roles WHERE rolname = %s", [user])).rowcount:
                 await connection.execute(sql.SQL("CREATE USER {} PASSWORD {}").format(role, password or None))
-        for database in dict.fromkeys(("postgres", cluster.spec.database)):
+        for database in dict.fromkeys(("postgres", cluster.spec.database, *cluster.named_features.databases)):
             async with await cluster.connect(node, database=database, timeout_s=TIMEOUT_S) as connection:
                 if function:
                     await _create(connection, function, user)
