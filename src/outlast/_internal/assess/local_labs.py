@@ -61,7 +61,12 @@ The downtime of these faults can depend on the available CPU rather than on a ti
 RECOVERY_S: Final = 10.0
 """The seconds for which a lab counts as recovering after a fault is healed. After that, it is mostly waiting."""
 LABS_PER_CORE: Final = 3
-"""The most concurrent runs per core, unless ``jobs`` is set. This bounds memory use."""
+"""The concurrent runs per core that are allowed whatever memory they use, as long as the machine has it."""
+SMALL_LABS_PER_CORE: Final = 5
+"""The most concurrent runs per core, unless ``jobs`` is set. They must fit in ``BYTES_PER_CORE``."""
+BYTES_PER_CORE: Final = 2_900_000_000
+SMALL_LAB_BYTES: Final = 650_000_000
+"""The memory of a new lab with three nodes. Each failover adds a WAL segment on every node."""
 BACK_OFF: Final = 0.7
 SPARE_S: Final = 15.0
 """The maximum time for which a finished run's lab is kept, so that another drill can reuse it."""
@@ -81,16 +86,29 @@ def phase_of(live: Live | None) -> LabPhase:
     return LabPhase.RECOVERING if live.elapsed_s < healed_s + RECOVERY_S else LabPhase.WATCHING
 
 
-def room_for(phases: Iterable[LabPhase], cores: float, free_bytes: int, idle_cores: float = 0.0) -> int:
+def room_for(
+    phases: Iterable[LabPhase],
+    cores: float,
+    free_bytes: int,
+    idle_cores: float = 0.0,
+    used_bytes: int | None = None,
+) -> int:
     """Return how many more labs can start, given the phases of the running labs.
 
     The result is at least 1 if no lab is running.
+
+    Args:
+        used_bytes: The memory that the running labs use, if it is known.
     """
     phases = list(phases)
     starting = phases.count(LabPhase.STARTING)
     unreserved = (cores - sum(CORES[phase] for phase in phases)) / CORES[LabPhase.STARTING]
     idle = min((idle_cores - phases.count(LabPhase.RESTARTING)) / START_CORES, cores + 1 - starting)
-    by_memory = min(free_bytes // LAB_BYTES - starting, math.floor(LABS_PER_CORE * cores) - len(phases))
+    labs_max = LABS_PER_CORE * cores
+    if used_bytes is not None:
+        fitting = len(phases) - starting + (BYTES_PER_CORE * cores - used_bytes) / SMALL_LAB_BYTES
+        labs_max = max(labs_max, min(fitting, SMALL_LABS_PER_CORE * cores))
+    by_memory = min(free_bytes // LAB_BYTES - starting, math.floor(labs_max) - len(phases))
     return max(int(not phases), min(math.floor(max(unreserved, idle)), by_memory))
 
 
@@ -120,6 +138,7 @@ class LocalLabs:
         self._server, self._jobs, self._stores = server, jobs, stores
         self._cores = capacity.cores()
         self._load = capacity.LoadMeter(WINDOW_S)
+        self._first_free_bytes = capacity.free_bytes()
         self._runs: dict[Path, _Started] = {}
         self._cpu_bound: set[str] = set()
         self._spoilt: set[str] = set()
@@ -145,7 +164,8 @@ class LocalLabs:
             )
             # Also hold back a core for a run that started too recently to show in the measured load.
             idle -= needs_core + (time.monotonic() < run.started_s + WINDOW_S)
-        room = room_for(phases, self._cores, capacity.free_bytes(), idle)
+        free_bytes = capacity.free_bytes()
+        room = room_for(phases, self._cores, free_bytes, idle, self._first_free_bytes - free_bytes)
         # A spare lab is one that was kept after its run. The next drill reuses or replaces a spare lab, so each
         # spare lab makes room for one drill.
         return len(phases) + max(room, len(self._spares))
@@ -192,7 +212,9 @@ class LocalLabs:
         if kind not in self._copies:
             self._copies[kind] = tempfile.TemporaryFile()  # noqa: SIM115 - closed by close
         end = await self._run_in(process, words, self._copies[kind])
-        if process.has_lab:
+        if process.has_lab and self._have_labs_outgrown_memory():
+            await process.stop()
+        elif process.has_lab:
             self._keep(kind, process)
         return end
 
@@ -203,6 +225,12 @@ class LocalLabs:
         while self._spares:
             self._remove(self._spares[0])
         await asyncio.shield(asyncio.gather(*self._stopping))
+
+    def _have_labs_outgrown_memory(self) -> bool:
+        """Return whether the lab of a run that has just ended is one too many, now that the labs have grown."""
+        if self._jobs or len(self._runs) + len(self._spares) < LABS_PER_CORE * self._cores:
+            return False
+        return self._first_free_bytes - capacity.free_bytes() > BYTES_PER_CORE * self._cores
 
     def _fork(self) -> ForkedProcess:
         return self._server.fork(self._stores / secrets.token_hex(4))

@@ -52,6 +52,15 @@ def test_idle_time_is_used_unless_a_restart_needs_it(others, idle, room):
 
 
 @pytest.mark.parametrize(
+    ("waiting", "starting", "used_gb", "room"),
+    [(6, 0, 5, 1), (6, 0, 5.5, 0), (6, 1, 5, 0), (5, 0, 9, 1), (9, 0, 1, 1), (10, 0, 1, 0)],
+)
+def test_more_than_three_labs_share_a_core_only_while_they_are_small(waiting, starting, used_gb, room):
+    phases = [LabPhase.FAULT] * waiting + [LabPhase.STARTING] * starting
+    assert room_for(phases, 2, 20 * GIB, 1.5, int(used_gb * 1e9)) == room
+
+
+@pytest.mark.parametrize(
     ("fault", "healed_s", "now_s", "phase"),
     [
         ("host_power_off", None, 3, LabPhase.FAULT),

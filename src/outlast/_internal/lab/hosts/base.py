@@ -70,6 +70,7 @@ class Program:
         host_time: Whether the program uses the host's simulated clock, if the host has one. A Python function (see
             ``module``) starts faster if this is false.
         log: The file for the stdout and stderr of ``Host.spawn``, relative to the host's directory.
+        coarse_timers: Whether the kernel may delay the program's timers by a millisecond, to save CPU time.
     """
 
     name: str
@@ -79,6 +80,7 @@ class Program:
     uid: int | None = None
     module: bool = False
     host_time: bool = True
+    coarse_timers: bool = False
 
 
 class Process(Protocol):

@@ -190,6 +190,7 @@ async def start_member(
     *,
     program: str | None = None,
     env: Mapping[str, str] | None = None,
+    coarse_timers: bool = False,
 ) -> None:
     """Start the member that has the host's name. It joins the cluster, or rejoins it if it already has data.
 
@@ -197,6 +198,7 @@ async def start_member(
         options: The result of ``member_options``.
         program: The etcd binary. The default is ``etcd_program()``.
         env: Additional environment variables.
+        coarse_timers: See ``Program``.
     """
     here = next(member for member in members if member.name == host.name)
     tls = _tls_arguments(host.folder)
@@ -223,6 +225,7 @@ async def start_member(
             ],
             LOG,
             env,
+            coarse_timers=coarse_timers,
         ),
     )
 

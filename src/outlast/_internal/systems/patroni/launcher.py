@@ -4,6 +4,7 @@ Half of Patroni's import time goes to its own list of PostgreSQL's parameters, s
 YAML parser. This file imports nothing from Outlast, because Patroni's helper process also runs it.
 """
 
+import gc
 import sys
 from importlib import import_module
 
@@ -16,6 +17,7 @@ def _import_parameters() -> None:
         import_module("patroni.postgresql")
     finally:
         yaml["SafeLoader"] = usual
+    gc.freeze()  # skips the collection at the helper's exit
 
 
 def main() -> None:

@@ -174,7 +174,9 @@ class PatroniServers(OperableServers):
         options = etcd.member_options(self.spec, len(members))
         program = etcd.etcd_of(self.spec)
         env = {**etcd.SMALL_HEAP, "GOMAXPROCS": "1"}  # more threads would only waste CPU at a lab's low load
-        await etcd.start_member(self.lab.hosts[node], members, options, program=program, env=env)
+        await etcd.start_member(
+            self.lab.hosts[node], members, options, program=program, env=env, coarse_timers=True
+        )
 
     async def start_patroni(self, node: str) -> None:
         """Start Patroni on a node. If the cluster uses a watchdog, start that first.

@@ -38,6 +38,7 @@ from outlast._internal.postgres.servers.parameter_check import refused_parameter
 from outlast._internal.postgres.servers.seed import SUPERUSER
 from outlast._internal.postgres.servers.server import PostgresServer
 from outlast._internal.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines, own_parameters
+from outlast._internal.postgres.servers.standby_server import slot_name
 from outlast._internal.postgres.system import PostgresSystem, ProgramDefaults
 from outlast._internal.systems.etcd import member as etcd
 from outlast._internal.systems.patroni import settings
@@ -268,9 +269,6 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
 
     async def _start_servers(self, cluster: PatroniCluster, servers: Mapping[str, PostgresServer]) -> None:
         """Start every server from its copy of the initial data directory, and wait until the standbys stream."""
-        # Imported here, because most commands do not need Patroni.
-        from patroni.dcs import slot_name_from_member_name
-
         spec = cluster.spec
         primary = spec.primary()
         first = servers[primary.name]
@@ -279,7 +277,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
             parameters = own_parameters(settings.as_run_on(spec, node), node)
             await servers[node.name].configure(parameters, hba_lines(spec))
         await first.start(self._timeouts.primary_s)
-        slots = {node.name: slot_name_from_member_name(node.name) for node in others}
+        slots = {node.name: slot_name(node.name) for node in others}  # as Patroni names them
         connection = await cluster.connect(primary.name, timeout_s=10.0)
         try:
             for slot in slots.values():

@@ -124,6 +124,7 @@ class Programs:
             "uid": program.uid,
             "module": program.module and not anew,
             "keep": keep,
+            "coarse_timers": program.coarse_timers,
         }
         try:
             reply, _fds = await channel.request(message, fds)

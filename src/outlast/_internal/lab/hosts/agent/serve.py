@@ -60,6 +60,7 @@ class _Start:
     cwd: str
     uid: int | None
     module: bool
+    coarse_timers: bool
 
     @classmethod
     def read(cls, message: messages.Message) -> _Start:
@@ -74,6 +75,7 @@ class _Start:
             str(message["cwd"]),
             uid if isinstance(uid, int) else None,
             bool(message.get("module")),
+            bool(message.get("coarse_timers")),
         )
 
 
@@ -310,6 +312,8 @@ def _become(start: _Start, fds: list[int], failure: int) -> NoReturn:
         for fd, place in ((stdin, 0), (stdout, 1), (stderr, 2)):
             os.dup2(fd, place, inheritable=True)
         os.chdir(start.cwd)
+        if start.coarse_timers:
+            syscalls.coarsen_timers()
         if start.uid is not None:
             syscalls.become_unprivileged(start.uid)
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)

@@ -128,9 +128,12 @@ def adopt_orphans() -> None:
     _check(_libc.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl")
 
 
-def set_timer_slack(slack_ns: int) -> None:
-    """Let the kernel delay the timers of this thread and its descendants by up to ``slack_ns``."""
-    _check(_libc.prctl(_PR_SET_TIMERSLACK, slack_ns, 0, 0, 0), "prctl")
+def coarsen_timers() -> None:
+    """Let the kernel delay the timers of this thread and its descendants by up to 1 ms.
+
+    After each event, Go's runtime sleeps for 20 µs at a time, which costs an idle etcd a quarter of its CPU time.
+    """
+    _check(_libc.prctl(_PR_SET_TIMERSLACK, 1_000_000, 0, 0, 0), "prctl")
 
 
 def set_process_name(name: str) -> None:

@@ -101,7 +101,6 @@ def _keep_logs(reader: int) -> None:
             if name == "patroni" and _OF_POSTGRESQL.search(text):
                 name = "postgresql"
             if (size := size + len(line) + 24) < LOG_BYTES_MAX:
-                with Path("log", f"{name}.log").open("a") as log:
-                    log.write(
-                        f"{datetime.now(UTC):%Y-%m-%d %H:%M:%S.%f}"[:-3] + f" {_OWN_TIME.sub('', text)}\n"
-                    )
+                moment = datetime.now(UTC).isoformat(" ", "milliseconds").removesuffix("+00:00")
+                with open(f"log/{name}.log", "ab", buffering=0) as log:  # noqa: PTH123 - pathlib is slower
+                    log.write(f"{moment} {_OWN_TIME.sub('', text)}\n".encode())

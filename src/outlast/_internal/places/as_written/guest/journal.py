@@ -12,8 +12,9 @@ import glob
 import os
 import re
 import socket
+import time
 from collections.abc import Sequence
-from functools import cache
+from functools import cache, lru_cache
 from pathlib import Path
 from typing import Final
 
@@ -107,9 +108,14 @@ def plain_log(text: str) -> str:
 async def follow_files(patterns: Sequence[str]) -> None:
     """Watch the files that match the glob `patterns`, and log the lines that are added to them from now on."""
 
-    def sizes() -> dict[Path, int]:
+    @lru_cache(maxsize=1)
+    def search(_free_inodes: int, _second: int) -> list[Path]:
+        """Search again when the number of files on the disk has changed, and each second in any case."""
         paths = (Path(name) for pattern in patterns for name in glob.iglob(pattern))  # noqa: PTH207 - Path.glob is slower
-        return {path: path.stat().st_size for path in paths if path.is_file()}
+        return [path for path in paths if path.is_file()]
+
+    def sizes() -> dict[Path, int]:
+        return {path: path.stat().st_size for path in search(os.statvfs("/").f_ffree, int(time.monotonic()))}
 
     read = sizes()
     while True:

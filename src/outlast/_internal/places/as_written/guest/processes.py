@@ -32,7 +32,6 @@ _CHECK_THEIR_USER: Final = ("pgbouncer", "pg_ctlcluster")
 
 If started as root, they would call setuid themselves, and then notice that it has no effect in the sandbox.
 """
-_ETCD_SLACK_NS: Final = 1_000_000
 _exits: dict[int, asyncio.Future[int]] = {}
 
 
@@ -88,10 +87,10 @@ def _become(argv: Sequence[str], launch: Launch) -> None:
 def _thrifty_etcd() -> dict[str, str]:
     """Prepare this process to run etcd with less CPU time and memory, and return its default environment.
 
-    An idle member spends half of its CPU time on Go's spinning threads and their sleeps of 20 µs. It also preallocates
-    128 MB, which is real memory on a tmpfs. Without fallocate, it creates sparse files of the same size.
+    An idle member spends much of its CPU time on Go's spinning threads. It also preallocates 128 MB, which is real
+    memory on a tmpfs. Without fallocate, it creates sparse files of the same size.
     """
-    syscalls.set_timer_slack(_ETCD_SLACK_NS)
+    syscalls.coarsen_timers()
     refuse_fallocate()
     return {"GOMAXPROCS": "1"}
 

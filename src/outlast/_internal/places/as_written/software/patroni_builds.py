@@ -48,9 +48,27 @@ def initdb_or_copy(server, *options):
         os.rename(copy + ".new", copy)
     return True
 """
+_IMPORTING: Final = """\
+def import_parameters():
+    import yaml
+    usual, yaml.SafeLoader = yaml.SafeLoader, getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+    import patroni.postgresql  # a third of Patroni's start goes to parsing its own list of PostgreSQL's parameters
+    yaml.SafeLoader = usual
+"""
+_PATRONICTL: Final = f"""\
+import gc
+{_IMPORTING}
+gc.disable()
+import_parameters()
+from patroni.ctl import ctl
+gc.freeze()
+gc.enable()
+ctl()
+"""
 _PATRONI: Final = f"""\
-import gc, importlib.util, os
+import gc, importlib.util, os, patroni
 {_COPYING_INITDB}
+{_IMPORTING}
 if os.path.exists("{INSTALLING}"):
     gc.disable()  # an eighth of the time for the imports
 if __name__ != "__main__" and os.path.exists("{INSTALLING}"):
@@ -62,11 +80,10 @@ else:
             with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
                 manager.sendto(message.encode(), address)
         sys.modules["systemd"] = types.SimpleNamespace(daemon=types.SimpleNamespace(notify=notify))
-    import yaml
-    usual, yaml.SafeLoader = yaml.SafeLoader, getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-    import patroni.postgresql  # a third of Patroni's start goes to parsing its own list of PostgreSQL's parameters
-    yaml.SafeLoader = usual
-if __name__ == "__main__":
+    import_parameters()
+if __name__ != "__main__":
+    gc.freeze()  # skips the collection at the helper's exit
+else:
     from patroni.watchdog import linux
     linux.LinuxWatchdogDevice = linux.TestingWatchdogDevice  # the device is a pipe
     if os.path.isdir("{INITDB_COPIES}") and hasattr(patroni.postgresql.Postgresql, "initdb"):
@@ -83,7 +100,7 @@ if __name__ == "__main__":
 """
 _LAUNCHERS: Final = {
     "patroni": _PATRONI,
-    "patronictl": "from patroni.ctl import ctl\nctl()\n",
+    "patronictl": _PATRONICTL,
     "patroni_raft_controller": "from patroni.raft_controller import main\nmain()\n",
 }
 _DESCRIBE: Final = """\
