@@ -28,7 +28,7 @@ _LASTING: Final = re.compile(
 _SEVERE: Final = re.compile(r"(?i)\b(error|fatal|panic|critical|alert|failed|unable to|is down)\b")
 _ROUTINE: Final = re.compile(
     r"read-only transaction|database system is|administrator command|STATEMENT:|\.s\.PGSQL|^File \"|^raise "
-    r"|\.history|(?i:etcd)|MaxRetryError|Request failed to"
+    r"|\.history|(?i:etcd)|MaxRetryError|Request failed to|failed in logger"
 )
 """Matches the errors that a sound host also logs around a failover."""
 _OTHER_LOGS: Final = (

@@ -73,7 +73,10 @@ class _HopWalk:
             if result and not result.error:
                 if stuck is None:
                     return None
-                return replace(stuck, sentence=f"{stuck.sentence} The next hop, {link.receiver}, worked.")
+                sentences = [stuck.sentence, f"The next hop, {link.receiver}, worked."]
+                if link.sender.program == "pgpool":
+                    sentences += await self._failing_backends(link.sender)
+                return replace(stuck, sentence=" ".join(sentences))
             if obstacle := await self._obstacle(link):
                 return obstacle
             if result and link.receiver:
@@ -126,14 +129,21 @@ class _HopWalk:
 
     async def _try_links(self, path: Sequence[_HopLink]) -> list[probes.LoginResult | None]:
         """Log in over every link at once. The result is None where Outlast cannot log in as the sender does."""
-        dsn = make_conninfo(self.layout.dsn, sslmode="prefer", sslrootcert="/nonexistent")
-        logins = [self._try_entry()]
+        logins, database = [self._try_entry()], ""
         for link in path[1:]:
-            target = link.target
-            dsn = make_conninfo(dsn, host=target.address, hostaddr="", port=target.port)
-            dsn = make_conninfo(dsn, dbname=target.database or None, target_session_attrs="any")
-            logins.append(self._try_link(link, dsn))
+            database = link.target.database or database
+            logins.append(self._try_link(link, database))
         return await asyncio.gather(*logins)
+
+    async def _failing_backends(self, pgpool: Hop) -> list[str]:
+        """Describe the servers that Pgpool-II cannot log in to. Each session needs every attached one."""
+        links = [self._link(pgpool, target) for target in pgpool.targets]
+        results = await asyncio.gather(*map(self._try_link, links))
+        return [
+            f"Its backend {link.host} did not: {result.error}."
+            for link, result in zip(links, results, strict=True)
+            if result and result.error and not result.is_read_only
+        ]
 
     async def _try_entry(self) -> probes.LoginResult | None:
         """Log in once for each node, because a proxy may use them in turn, and return the worst result."""
@@ -144,10 +154,20 @@ class _HopWalk:
             await asyncio.gather(*logins), key=lambda result: (result.is_read_only, bool(result.error))
         )
 
-    async def _try_link(self, link: _HopLink, dsn: str) -> probes.LoginResult | None:
+    async def _try_link(self, link: _HopLink, database: str = "") -> probes.LoginResult | None:
         has_own_login = link.target.address.startswith("/") or link.target.user
         if has_own_login or link.receiver is None:
             return None
+        dsn = make_conninfo(
+            self.layout.dsn,
+            host=link.target.address,
+            hostaddr="",
+            port=link.target.port,
+            dbname=database or None,
+            target_session_attrs="any",
+            sslmode="prefer",
+            sslrootcert="/nonexistent",
+        )
         return await probes.try_login(self.cluster, link.sender.host, dsn)
 
     def _failed_login(self, link: _HopLink, receiver: Hop, result: probes.LoginResult) -> StuckHop:
@@ -207,7 +227,7 @@ class _HopWalk:
         nearest = [link for link in links if link.host == self.primary] or links
         targets = ", ".join(map(_described, nearest))
         sentence = f"{sender} did not lead to the primary {self.primary}: it pointed at {targets}."
-        if len(links) == 1 and links[0].host != self.primary and not links[0].target.is_local:
+        if len(links) == 1 and links[0].receiver and not links[0].target.is_local:
             for manager in self.layout.repointers.get(sender.program, ()):
                 if manager.host == self.primary:
                     return _blame(

@@ -445,7 +445,7 @@ rules:
     when:
       - {log: hops, match: '^down (?P<program>\S+): (?P<hop>.*)'}
     remedy:
-      - text: Make sure that {program} on {host} is enabled and is restarted, or that the clients can go around it.
+      - text: Make sure that {program} on {host} starts at boot and after a crash, or that the clients can go around it.
         risk: none
     fallback: true
 

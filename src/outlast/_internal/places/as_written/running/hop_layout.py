@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -11,7 +12,7 @@ from psycopg.conninfo import conninfo_to_dict
 from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.deployment.formats.pgbouncer import parse_pgbouncer
-from outlast._internal.deployment.hosts import HostFile, Stack
+from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig
 from outlast._internal.deployment.model.pgpool import PgpoolInstance
@@ -45,7 +46,7 @@ def current_layout(spec: ClusterSpec, dsn: str, locate: _Locate) -> HopLayout:
         for address, names in virtual_addresses(stack).items()
     }
     managers = running(stack, *MANAGERS)
-    scripts = "\n".join(script_code(service.host) for service in managers)
+    scripts = "\n".join(_own_scripts(service.host) for service in managers)
     repointers = [Hop(service.host.name, service.program) for service in managers]
     return HopLayout(
         dsn,
@@ -54,6 +55,11 @@ def current_layout(spec: ClusterSpec, dsn: str, locate: _Locate) -> HopLayout:
         movers,
         {program: repointers for program in ("haproxy", "pgbouncer") if program in scripts},
     )
+
+
+def _own_scripts(host: StackHost) -> str:
+    """Return the code of a host's scripts, without the units that the lab supplied."""
+    return script_code(replace(host, files={path: file for path, file in host.files.items() if file.origin}))
 
 
 def _read(locate: _Locate, host: str, path: str) -> Source | None:
