@@ -76,6 +76,20 @@ def test_a_production_manifest_runs_without_its_secrets_and_through_its_pooler(c
     assert not cluster.api.kubectl("get", "namespace", "production", "--ignore-not-found")
 
 
+@pytest.mark.slow
+@pytest.mark.timeout(1800)
+def test_a_chosen_instance_takes_over_and_the_diverged_one_rejoins(cluster):
+    safe = "  smartShutdownTimeout: 0\n  postgresql:\n    synchronous: {method: any, number: 1}\n"
+    Path("db.yaml").write_text(DEFAULT + safe)
+    done = outlast(*ON_A_COPY, "--only", "tour-shop-2-to-shop-3", "--json", timeout_s=1500)
+    assert done.json["selected_verdict"] == "pass", done.err
+    proved = [duty for duty in done.json["coverage"] if duty["state"] == "proved" and not duty["label"]]
+    assert {(duty["host"], duty["duty"]) for duty in proved} >= {
+        ("shop-3", "takes over"),
+        ("shop-2", "rejoins"),
+    }
+
+
 @pytest.mark.timeout(900)
 def test_a_single_instance_is_restarted(cluster):
     Path("db.yaml").write_text(DEFAULT.replace("instances: 3", "instances: 1"))

@@ -154,3 +154,16 @@ def test_a_smart_shutdown_counts_as_downtime_for_new_connections(database: Datab
     finally:
         replace_pods(usual_grace_s, None)
     assert done.json["verdict"] == "fail" and done.json["connect_outage_s"] > 35, done
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_in_place_each_instance_takes_over_from_a_deleted_pod(database: Database) -> None:
+    attach(database, "all")
+    done = outlast("assess", "orders", "--in-place", "--yes", "--only", "tour", "--json", timeout_s=800)
+    assert done.json["selected_verdict"] == "pass", done.err
+    duties = done.json["coverage"]
+    assert [duty["state"] for duty in duties if duty["duty"] == "takes over"] == ["proved"] * 3
+    assert ["--allow rebuilds" in duty["reason"] for duty in duties if duty["duty"] == "rejoins"] == [
+        True
+    ] * 3

@@ -17,7 +17,7 @@ from judge.workload import running_workload
 
 ASSESS = ("assess", NAME, "--in-place", "--yes", "--rto", "45s")
 TOLERANCE_S = 5
-WHOLE_LIST_S = 1800
+WHOLE_LIST_S = 2400
 BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 NEED_RUN_DIRECTORY = """
 mkdir -p /run/by-hand /etc/systemd/system/pgbouncer.service.d

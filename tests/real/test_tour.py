@@ -86,3 +86,31 @@ def test_a_node_that_cannot_rewind_fails_in_both_places(staging):
         assert len(staging.cluster.primaries()["db3"]) == 1
     assert duties(lab, "failed") == duties(real, "failed") == {("db2", "rejoins")}
     assert "patronictl reinit shop db2" in real["stopped"]
+
+
+def test_the_applications_login_is_enough_to_choose_an_asynchronous_successor(production_of):
+    staging = Staging(production_of("debian"), "PGUSER=app")
+    staging.attach("faults=all", "rebuilds")
+    real = staging.run(*IN_PLACE, "--only", "tour-db1-to-db2").json
+    assert real["selected_verdict"] == "pass"
+    assert duties(real, "proved") >= {("db2", "takes over"), ("db1", "rejoins")}
+    assert "by switchover" not in {duty["label"] for duty in real["coverage"]}
+    assert (
+        staging.cluster.sql("db2", "\\connect shop\nselect relname from pg_class where relname ~ 'outlast'")
+        == ""
+    )
+
+
+def test_on_repmgr_the_tour_waits_for_the_operator_and_resumes(production_of):
+    staging = Staging(production_of("repmgr"))
+    staging.attach("faults=all", "rebuilds")
+    command = ("assess", NAME, "--in-place", "--yes", "--only", "tour")
+    first = staging.run(*command).json
+    assert ("db2", "takes over") in duties(first, "proved")
+    assert "standby clone" in first["stopped"]
+
+    staging.cluster.restore()  # db1 is the primary again, which the next steps cannot start from
+    resumed = staging.run(*command, "--resume").json
+    assert resumed["tested"][0]["store"] == first["tested"][0]["store"]
+    assert "make db2 the primary" in str(resumed["not_tested"])
+    assert list(staging.cluster.primaries()) == ["db1"]

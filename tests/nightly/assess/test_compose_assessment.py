@@ -50,7 +50,7 @@ def test_the_fix_of_an_entrypoint_is_verified_on_the_whole_list() -> None:
     report = done.json
     assert (done.code, report["verdict"], report["ended"]) == (1, "fail", "complete"), done.err
     names = {failure["name"] for failure in report["tested"]}
-    assert names >= {"switchover", "primary-power-off", "primary-partition", "manager-kill", "rolling-reboot"}
+    assert names >= {"tour-db1-to-db2", "primary-power-off", "primary-partition", "manager-kill"}
     assert failing(report["tested"]) == {"dcs-down", "standby-link-cut"}
     assert {failure["name"] for failure in report["tested_with_fix"]} == names
     assert failing(report["tested_with_fix"]) == set()
@@ -58,6 +58,18 @@ def test_the_fix_of_an_entrypoint_is_verified_on_the_whole_list() -> None:
     assert Path("start.sh").read_text() == script
     apply_patch(outlast("report", Path(report["store"]).name).out)
     assert "    failsafe_mode: true\n" in Path("start.sh").read_text()
+
+
+def test_the_tour_blames_the_node_that_cannot_rewind_and_proves_the_other() -> None:
+    script = Path("start.sh")
+    mistake = '$([ $NODE = db2 ] && echo "use_pg_rewind: false")'
+    script.write_text(script.read_text().replace("  data_dir:", f"  {mistake}\n  data_dir:"))
+
+    done = assess("--only", "tour", "--accept", "tour", "--rto", "45s", "--json")
+
+    states = {(duty["host"], duty["duty"]): duty["state"] for duty in done.json["coverage"]}
+    assert (states["db1", "rejoins"], states["db2", "rejoins"]) == ("proved", "failed"), done.out
+    assert states["db1", "takes over"] == states["db2", "takes over"] == "proved"
 
 
 def test_a_proxy_that_stays_down_gets_a_restart_policy(

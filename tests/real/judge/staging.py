@@ -24,13 +24,13 @@ nft list ruleset
 class Staging:
     """A healthy cluster, and the commands that its administrator runs with only the application's password."""
 
-    def __init__(self, production: Production) -> None:
+    def __init__(self, production: Production, *variables: str) -> None:
         self.cluster, self.outlast = production.cluster, production.outlast
         self.site = production.cluster.site
         passfile = self.outlast.directory / "pgpass"
         passfile.touch(0o600)
         passfile.write_text(f"*:*:*:app:{self.cluster.secrets['APP_PASSWORD']}\n")
-        self._desk = self.site.command("desk", "env", f"PGPASSFILE={passfile}")
+        self._desk = self.site.command("desk", "env", f"PGPASSFILE={passfile}", *variables)
         self.cluster.restore()
 
     def run(self, *arguments: str, timeout_s: float = 600) -> Reply:
