@@ -47,7 +47,8 @@ async def prove_takeover(proofs: StepProofs) -> None:
 async def switch_over(proofs: StepProofs, primary: str, node: str) -> float:
     """Ask the manager to promote a node, and return the downtime. Raises StepEndedError if that fails."""
     await settle(proofs)
-    if (proofs.step.move, proofs.step.steering) == ("switchover", "synchronous"):
+    # Patroni 3.0 refuses even a manual failover to an asynchronous standby.
+    if proofs.step.steering == "synchronous":
         await make_synchronous(proofs, primary, node)
     since_ns = now_ns()
     try:
