@@ -1,5 +1,7 @@
 """The tour has the same results in labs and on the real machines, whose own state confirms them."""
 
+from pathlib import Path
+
 import pytest
 from judge.site import ADDRESSES, HOSTS
 from judge.staging import NAME, Staging
@@ -18,7 +20,7 @@ MISTAKES = {
     ),
 }
 
-pytestmark = [pytest.mark.xdist_group("tour"), pytest.mark.timeout(4000)]
+pytestmark = pytest.mark.timeout(4000)
 
 
 @pytest.fixture
@@ -49,6 +51,7 @@ def rewinds(staging, host):
     return staging.site.run(host, "journalctl -u patroni").count("pg_rewind exit code=0")
 
 
+@pytest.mark.xdist_group("tour")
 def test_a_sound_cluster_does_its_duties_in_both_places(staging, record):
     before, rewound = staging.configuration(), {host: rewinds(staging, host) for host in HOSTS}
     lab, real = toured(staging, "sound", "tour")
@@ -66,6 +69,7 @@ def test_a_sound_cluster_does_its_duties_in_both_places(staging, record):
     assert duties(lab, "proved") >= duties(real, "proved")
 
 
+@pytest.mark.xdist_group("tour")
 def test_a_broken_backup_proxy_fails_in_both_places_and_ends_the_tour_in_place(staging):
     step = "tour-haproxy-under-db1"
     with planted(staging, "proxy"):
@@ -78,6 +82,7 @@ def test_a_broken_backup_proxy_fails_in_both_places_and_ends_the_tour_in_place(s
     assert list(staging.cluster.primaries()) == ["db1"]
 
 
+@pytest.mark.xdist_group("tour")
 def test_a_node_that_cannot_rewind_fails_in_both_places(staging):
     step = "tour-db2-to-db3"
     with planted(staging, "rewind"):
@@ -88,6 +93,7 @@ def test_a_node_that_cannot_rewind_fails_in_both_places(staging):
     assert "patronictl reinit shop db2" in real["stopped"]
 
 
+@pytest.mark.xdist_group("tour-in-place")
 def test_the_applications_login_is_enough_to_choose_an_asynchronous_successor(production_of):
     staging = Staging(production_of("debian"), "PGUSER=app")
     staging.attach("faults=all", "rebuilds")
@@ -100,7 +106,14 @@ def test_the_applications_login_is_enough_to_choose_an_asynchronous_successor(pr
         == ""
     )
 
+    (file,) = Path(real["store"], "drills").glob("*tour-db1-to-db2.yaml")
+    staging.attach("faults=all")
+    drill = ("drill", str(file), "--lab", NAME, "--set", "route=null")
+    assert "--allow rebuilds" in staging.run(*drill).json["error"]["hint"]
+    assert "net_partition on db2" in str(staging.run(*drill, "--dry-run").json)
 
+
+@pytest.mark.xdist_group("tour-in-place")
 def test_on_repmgr_the_tour_waits_for_the_operator_and_resumes(production_of):
     staging = Staging(production_of("repmgr"))
     staging.attach("faults=all", "rebuilds")

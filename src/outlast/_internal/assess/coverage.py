@@ -22,7 +22,9 @@ def coverage_of(plan: RunnablePlan, cases: Sequence[FailureCase]) -> tuple[HostD
         ]
     seen = {duty.duty for duty in duties}
     for duty in plan.feature_duties:
-        if duty.duty not in seen:
+        if duty.duty not in seen and not plan.place.has_labs:
+            duties.append(replace(duty, reason="only a lab probes this separately", is_testable=False))
+        elif duty.duty not in seen:
             duties.append(replace(duty, reason=duty.reason or "no step of the tour has probed it"))
     # A port or a slot belongs to the whole cluster, until a host is blamed for its failure.
     blamed = {duty.duty for duty in duties if duty.state == "failed"}

@@ -158,7 +158,7 @@ def plan_of(request: AssessmentRequest) -> RunnablePlan:
         not_selected=tuple(not_selected),
         excluded=tuple(excluded),
         refused=tuple(refused),
-        feature_duties=tuple(system(spec.system).feature_duties(spec)) if has_tour and place.has_labs else (),
+        feature_duties=tuple(system(spec.system).feature_duties(spec)) if has_tour else (),
         untestable=tuple(place.untested(spec)),
         review=(place.review(spec) or ()) if request.review is None else request.review,
     )

@@ -189,7 +189,7 @@ class _Instances:
         for host in carrier.hosts:
             for duty in duties:
                 if (host, duty) not in seen:
-                    reason = f"{host} carries the writes only while several other hosts are down"
+                    reason = f"to test this on {host}, several instances would have to be down at once"
                     proofs.record(HostDuty(host, duty, reason=reason, is_testable=False))
 
     async def _holders(self) -> list[str]:
