@@ -19,6 +19,7 @@ from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config import WorkloadSpec
 from outlast._internal.base.errors import ClusterError, HarnessError, HostError
 from outlast._internal.base.files import last_lines
+from outlast._internal.base.polling import SAVES_CPU
 from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.drill.workloads.base import Companion, LoadContext, Workload
@@ -33,6 +34,7 @@ from outlast._internal.lab.hosts.state import runs_folder
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.credentials import PASSFILE
 from outlast._internal.lab.interfaces.safety import ConfinesLoad
+from outlast._internal.lab.interfaces.startup import ONLY_OWN_CLIENTS
 from outlast._internal.results.history.connections import ConnectionWatch
 from outlast._internal.results.history.reading import live_counts
 
@@ -258,7 +260,9 @@ class Load:
             config.argv for config in configs
         )
         # Even a single worker starts faster as a fork, because the host's agent already has the standard library.
-        if is_plain and workload.worker_imports and isinstance(host, NetnsHost):
+        # But the agent of a lab that this process did not start may belong to another release.
+        prefers_fork = len(configs) > 1 or SAVES_CPU.get() or ONLY_OWN_CLIENTS.get()
+        if prefers_fork and is_plain and workload.worker_imports and isinstance(host, NetnsHost):
             await host.preload([workload.worker_module, *workload.worker_imports])
             forks = True
         for config in configs:

@@ -205,8 +205,10 @@ class Observer:
                 if holder:
                     self.note(NodeObservation(now_ns(), holder, "dcs", "primary", 0, 0, "held"))
                 last = holder
+            # A held key changes without warning, so a change elsewhere is no reason to probe it more often.
+            pause_s = poll_interval_s(CALM_SAMPLE_S) if last else self._calm_pause_s()
             await sleep_between_probes(
-                max(until_tick_s(self._calm_pause_s()), LOOK_SHARE * seconds_between(start, now_ns()))
+                max(until_tick_s(pause_s), LOOK_SHARE * seconds_between(start, now_ns()))
             )
 
     async def _watch_balancer(self, cluster: DetachesNodes) -> None:

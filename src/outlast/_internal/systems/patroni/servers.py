@@ -23,6 +23,7 @@ from outlast._internal.lab.interfaces.base import (
 )
 from outlast._internal.lab.interfaces.builds import own_program
 from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.startup import ONLY_OWN_CLIENTS
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.postgres.backups.backup import node_command
 from outlast._internal.postgres.builds.chosen import postgres_of
@@ -202,10 +203,12 @@ class PatroniServers(OperableServers):
             )
         exit_watch.unwatch(host, POSTGRES)  # from here on, Patroni may stop and restart PostgreSQL
         own = own_program(self.spec, "patroni")
+        # A lab that this process did not start may belong to a release without the launcher.
+        module = LAUNCHER if ONLY_OWN_CLIENTS.get() else "patroni.__main__"
         await host.spawn(
             Program(
                 PROCESS,
-                [str(own or f"{LAUNCHER}:main"), str(host.folder / MEMBER_FILE)],
+                [str(own or f"{module}:main"), str(host.folder / MEMBER_FILE)],
                 "log/patroni.log",
                 uid=POSTGRES_UID,
                 module=own is None,

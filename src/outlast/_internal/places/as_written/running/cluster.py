@@ -30,6 +30,7 @@ from outlast._internal.lab.interfaces import credentials
 from outlast._internal.lab.interfaces.base import ClusterView, NodeView, OutageModel, Role, RouteView
 from outlast._internal.lab.interfaces.features import ClientEntry
 from outlast._internal.lab.interfaces.hops import StuckHop
+from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.wait import accepted, wait_for, wait_until_ready
 from outlast._internal.places.as_written.guest.journal import FAILED, UNSUPPORTED
 from outlast._internal.places.as_written.production.named_features import NamedFeatures
@@ -203,7 +204,21 @@ class StackCluster(HostControl, FeaturedServers):
 
     async def primary(self) -> str | None:
         """Return the node that accepts writes. If several do, return the node on the newest timeline."""
-        return (await self.view()).primary
+        positions: dict[str, tuple[int, int]] = {}
+
+        async def probe(node: str) -> None:
+            with contextlib.suppress(psycopg.Error, OSError):
+                seen = await self.probe_node(
+                    node,
+                    lambda connection: views.within(
+                        connection, views.server_view(connection), scaled(PROBE_S)
+                    ),
+                )
+                if not seen.in_recovery:
+                    positions[node] = seen.timeline, seen.lsn
+
+        await asyncio.gather(*(probe(node.name) for node in self.spec.nodes))
+        return max(sorted(positions), key=positions.__getitem__, default=None)
 
     async def started_at(self, node: str) -> str | None:
         """Return when a node's server started, or None if it does not answer."""
@@ -413,6 +428,7 @@ class SwitchableStack(StackCluster):
         """Run ``patronictl failover`` or ``repmgr standby promote``."""
         return await self._move("failover", target)
 
+    @keeping_probes()
     async def _move(self, verb: str, target: str | None) -> str:
         view = await self.view()
         standbys = [node for node in view.nodes if node.role is Role.STANDBY and node.state != "unreachable"]
