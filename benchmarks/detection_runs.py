@@ -115,6 +115,9 @@ class FirstFindingSearch(AssessmentListener):
         for failure in assessment.tested:
             for kind in failure.fails_with:
                 result.findings[f"{kind} in {failure.name}"] = sorted({targets[failure.name]} & self._hosts)
+        for item in assessment.review:
+            if item.severity == "error":  # the plan had none, so this was seen on a lab's servers
+                result.findings[f"{item.rule} on the servers"] = sorted(set(item.hosts) & self._hosts)
         for cell in filter(is_failing, assessment.coverage):
             result.findings[duty_names([cell])] = sorted({cell.host, *cell.label.split()} & self._hosts)
 

@@ -68,7 +68,7 @@ async def test_an_error_in_the_files_fails_although_every_drill_passes(assess, s
     review = (ReviewItem(file="db1.yml", line=7, severity=severity, summary="fsync is <off>"),)
     result = await assess(ScriptedLabs(lambda *_: Happening()), review=review)
     assert result.verdict == verdict
-    assert f"Found by the review, without a lab {severity} db1.yml:7: fsync" in summary(result)
+    assert f"Found by the review {severity} db1.yml:7: fsync" in summary(result)
     assert all("fsync is &lt;off&gt;" in text for text in (html(result), junit(result)))
 
 

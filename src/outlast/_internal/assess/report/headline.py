@@ -61,7 +61,7 @@ def _early_text(assessment: Assessment) -> str:
         reason = f"{sentence(failing[0].failure)} {sentence(failing[0].summary)}"
     else:
         first = next((item.summary for item in assessment.review if item.severity == "error"), "")
-        reason = f"The review found {counted(assessment.review, 'error')} in your files: {sentence(first)}"
+        reason = f"The review found {counted(assessment.review, 'error')}: {sentence(first)}"
     tries_fix = not (assessment.in_place or assessment.program)
     rest = "the other failures and a fix" if tries_fix else "the other failures"
     return f"{reason} The assessment goes on, to test {rest}."

@@ -187,7 +187,7 @@ class SummaryScreen:
     def _review(self) -> None:
         errors, warnings = self._review_items("error", "bold red"), self._review_items("warning", "yellow")
         items_max = min(len(errors), self._room.items) + min(len(warnings), self._room.remarks)
-        self._section("Found by the review, without a lab", [*errors, *warnings], items_max)
+        self._section("Found by the review", [*errors, *warnings], items_max)
         if not items_max:
             self._omit(len(warnings), "review warning")
 

@@ -74,7 +74,7 @@ def _result(assessment: Assessment) -> str:
         return f"{subject} {_all_that_happened(failing)}; {fixes}{_patch_caveat(assessment)}.{also}{review}"
     if errors:
         also = f" The configuration also has {exceptions}." if exceptions else ""
-        return f"The review found {errors} in your files; {_fixes(is_fixed, 1)}{_patch_caveat(assessment)}.{also}"
+        return f"The review found {errors}; {_fixes(is_fixed, 1)}{_patch_caveat(assessment)}.{also}"
     if not assessment.tested:
         return "There is no verdict, because no failure was tested on a real cluster."
     if differs and not assessment.differences_accepted:

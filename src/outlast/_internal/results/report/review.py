@@ -13,7 +13,7 @@ from outlast._internal.base.wording import joined, plural, sentence
 from outlast._internal.results.history.review import FileReviews, ReviewItem
 from outlast._internal.results.report.lines import Lines
 
-_HEADING: Final = "Found by the review, without a lab"
+_HEADING: Final = "Found by the review"
 _FILES_SHOWN: Final = 6
 _STYLES: Final = {"error": "bold red", "warning": "yellow", "note": "dim"}
 
