@@ -13,7 +13,8 @@ def test_only_the_hosts_own_etcd_logs_get_their_space(tmp_path):
         with path.open("wb") as file:
             file.truncate(SIZE)
     (logs / "1-0.wal").symlink_to(tmp_path / "outside")
+    (tmp_path / "address").symlink_to("root")
 
-    _allocate_logs(tmp_path / "root")
+    _allocate_logs(tmp_path / "address")
 
     assert [path.stat().st_blocks * 512 >= SIZE for path in files] == [True, True, False, False]

@@ -115,7 +115,7 @@ def free_bytes(folder: Path) -> int:
 
 def _allocate_logs(root: Path) -> None:
     """Give etcd's log files the space that they reserve in production. A sealed host keeps them sparse until now."""
-    for _path, _directories, names, directory in os.fwalk(root):
+    for _path, _directories, names, directory in os.fwalk(f"{root}/"):  # the root itself is a symlink
         if not any(name.endswith(".wal") for name in names):
             continue
         for name in names:
