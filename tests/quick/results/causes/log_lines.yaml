@@ -75,6 +75,7 @@ recorded:
     - "pg-node-2 leads from now on (term 2)"
     - "seen in 2 looks: pg-node-1 takes no writes"
   patroni:
+    - "ERROR: Failed to execute ['/etc/patroni/fence.sh']"
     - "INFO: pre_promote script `/usr/local/bin/fence.sh` exited with 0"
     - "INFO: updated leader lock during promote"
     - "ERROR: Exception when working with leader"

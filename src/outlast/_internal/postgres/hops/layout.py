@@ -75,6 +75,18 @@ class HopLayout:
     movers: Mapping[str, Sequence[Hop]] = field(default_factory=dict)
     repointers: Mapping[str, Sequence[Hop]] = field(default_factory=dict)
 
+    def listener_at(self, host: str, port: int) -> Hop | None:
+        """Return the program that should listen on a host's port, or None.
+
+        If the host has not enabled the proxy that other hosts run on that port, it is that proxy.
+        """
+        on_port = [hop for hop in self.listeners if hop.port == port]
+        if own := [hop for hop in on_port if hop.host == host]:
+            return own[0]
+        enabled = {hop.program for hop in self.listeners if hop.host == host}
+        lacking = [hop.program for hop in on_port if hop.targets and hop.program not in enabled]
+        return Hop(host, lacking[0], port) if lacking else None
+
 
 def entry_targets(dsn: str) -> tuple[HopTarget, ...]:
     """Return the addresses and ports of a connection string."""

@@ -122,8 +122,7 @@ class _HopWalk:
         host = next(holders, self.layout.fixed_addresses.get(target.address, ""))
         if target.is_local:
             host = sender.host
-        listeners = (hop for hop in self.layout.listeners if (hop.host, hop.port) == (host, target.port))
-        return _HopLink(sender, target, host, next(listeners, None))
+        return _HopLink(sender, target, host, self.layout.listener_at(host, target.port) if host else None)
 
     # The logins
 

@@ -111,6 +111,16 @@ standbys:
       - {log: patroni, node: subject, match: 'Ignoring the former leader being ahead'}
 
 rules:
+  - id: pre-promote-cannot-run
+    explains: [outage, no-failover]
+    cause: 'Patroni on {host} gave up its promotion, because it could not run {script}; {outcome}.'
+    when:
+      - {log: patroni, node: other, match: 'pre.promote script fail'}
+      - {log: patroni, node: other, match: "Failed to execute \\['(?P<script>[^']+)"}
+    remedy:
+      - text: Put {script} on {host}, and let Patroni's user execute it.
+        risk: If it fences the old primary, a script that always succeeds allows a split brain.
+
   - &leader-key-overwritten
     id: leader-key-overwritten
     explains: [lost-writes, two-writers, node-behind]
