@@ -87,7 +87,7 @@ class RunCommand(OnSealedHosts, Operation):
             except TimeoutError as error:
                 raise StalledError(str(error)) from error
             if done.code:
-                output = redacted_value((done.stderr or done.stdout).strip())[-300:]
+                output = redacted_value((done.stderr or done.stdout).strip())[-300:] or "no output"
                 raise StalledError(f"the command on {target} exited with status {done.code}: {output}")
             await host.put(str(injection.details["id"]), b"")
 
