@@ -21,7 +21,6 @@ from outlast._internal.places.as_written.production.client_path import (
     services_on_path,
 )
 from outlast._internal.places.as_written.reading.reader import stack_of, unpatched_stack
-from outlast._internal.places.as_written.section import facts_of
 from outlast._internal.postgres.failures.standard import BRIEF_S, START_S, FailureCatalog
 from outlast._internal.results.history.assessment import UntestedItem
 
@@ -122,19 +121,18 @@ class RepeatedFailures:
         return replace(failure, drill=replace(failure.drill, timeline=(replace(fault, on=host),)))
 
     def _as_primary(self, failure: FailureMode, host: str) -> FailureMode | None:
-        """Return the failure after a switchover to ``host``, or None if the clients cannot follow one."""
-        manager = facts_of(self._spec)["manager"]
-        # repmgr's switchover does not run promote_command, which may be all that repoints a pooler.
-        finds_primary = "haproxy" in self._targets or len(entry_addresses(self._spec)) > 1
-        can_switch = manager == "patroni" or (manager == "repmgr" and finds_primary)
-        if not can_switch:
+        """Return the failure once ``host`` is the primary. Where no switchover moves the clients, a failover does."""
+        drill, step = failure.drill, self._catalog.tour_step()
+        if changes := drill.checks.get("leader_changes"):
+            drill = replace(drill, checks={**drill.checks, "leader_changes": changes + 1})
+        if step.move != "loss":
+            move = TimelineEntry(at_s=START_S, action=self._catalog.move, on="primary", params={"to": host})
+            return replace(failure, drill=replace(_after([move], drill), sequential=True))
+        if drill.timeline[0].heal == "never":
             return None
-        move = TimelineEntry(at_s=START_S, action=self._catalog.move, on="primary", params={"to": host})
-        drill = _after([move], failure.drill)
-        checks = dict(drill.checks)
-        if changes := checks.get("leader_changes"):
-            checks["leader_changes"] = changes + 1
-        return replace(failure, drill=replace(drill, checks=checks, sequential=True))
+        duration_s = drill.duration_s + self._catalog.failover_s + BRIEF_S
+        tour = replace(step, kind="fault", primary=host)
+        return replace(failure, drill=replace(drill, tour=tour, duration_s=duration_s))
 
     def _as_holder(self, failure: FailureMode, host: str) -> FailureMode | None:
         """Return the failure while keepalived is stopped on the hosts that would take the address before ``host``."""
