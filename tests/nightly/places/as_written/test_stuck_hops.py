@@ -19,8 +19,9 @@ HAPROXY = "/etc/haproxy/haproxy.cfg"
 KEEPALIVED = "/etc/keepalived/keepalived.conf"
 
 
-def started(*arguments):
-    done = outlast("up", *arguments, "--name=hops", timeout_s=200)
+def started(request, directory):
+    request.addfinalizer(lambda: outlast("down", "--lab=hops"))
+    done = outlast("up", directory, "--name=hops", timeout_s=200)
     assert done.code == 0, done.err
     return lookup.attach("hops")
 
@@ -46,8 +47,8 @@ async def expect(cluster, blamed, words=""):
 
 
 @needs("ip", "haproxy", "keepalived", "pgbouncer")
-async def test_each_hop_behind_a_virtual_address_is_blamed_for_its_own_mistake():
-    cluster = await asyncio.to_thread(started, str(CHECKOUT / "examples/patroni-keepalived"))
+async def test_each_hop_behind_a_virtual_address_is_blamed_for_its_own_mistake(request):
+    cluster = await asyncio.to_thread(started, request, str(CHECKOUT / "examples/patroni-keepalived"))
     await cluster.switchover("db3")
     await shell(cluster, "db1", f"sed -i 's/inter 3s/inter 300ms/' {HAPROXY}; systemctl reload haproxy")
     await expect(cluster, "")
@@ -74,8 +75,8 @@ async def test_each_hop_behind_a_virtual_address_is_blamed_for_its_own_mistake()
 
 
 @needs("pgbouncer", "repmgr", "sshd")
-async def test_a_new_primary_is_blamed_for_its_script_and_for_its_pg_hba():
-    cluster = await asyncio.to_thread(started, str(CHECKOUT / "tests/support/stacks/repmgr-ssh"))
+async def test_a_new_primary_is_blamed_for_its_script_and_for_its_pg_hba(request):
+    cluster = await asyncio.to_thread(started, request, str(CHECKOUT / "tests/support/stacks/repmgr-ssh"))
     await expect(cluster, "")
     await shell(cluster, "db2", "sed -i 's/@pool/@retired/' /etc/repmgr/promote.sh")
     await shell(cluster, "db3", "systemctl stop repmgrd")
