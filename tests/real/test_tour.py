@@ -41,7 +41,7 @@ def duties(assessment, state):
 def toured(staging, name, steps, then_in_place=()):
     """Return the assessments of a copy and of the machines. The copy's failures are accepted, so no fix is sought."""
     copy = staging.outlast.collect(staging.site, name)
-    staging.attach("faults=all", "rebuilds")
+    staging.attach("faults=all", "rebuilds", "shared=db2")  # a mistyped port looks like another cluster's
     with staging.outlast.started("assess", copy.name, *IN_LABS, "--only", steps, "--accept", steps) as labs:
         real = staging.run(*IN_PLACE, "--only", ",".join((steps, *then_in_place)), timeout_s=TOUR_S)
         return labs.reply(TOUR_S).json, real.json

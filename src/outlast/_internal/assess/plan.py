@@ -26,7 +26,7 @@ from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.history.assessment import (
     UntestedItem,
 )
-from outlast._internal.results.history.coverage import HostDuty
+from outlast._internal.results.history.coverage import TOUR, HostDuty
 from outlast._internal.results.history.review import ReviewItem
 
 
@@ -129,6 +129,9 @@ def plan_of(request: AssessmentRequest) -> RunnablePlan:
         raise UnavailableError(
             f"{spec.system} does not support assessments", hint=f"try outlast chaos --system {spec.system}"
         )
+    excluded_steps = [left for left in excluded if left.failure.duties]
+    if TOUR in selection.only and excluded_steps and not any(failure.duties for failure in failures):
+        raise ConfigError(f"{TOUR} cannot be tested: {excluded_steps[0].reason}", key="--only")
     selection.check_names(failures)
     experiments, not_selected, refused = [], [], []
     for failure in failures:
