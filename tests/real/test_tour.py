@@ -30,8 +30,8 @@ def staging(production_of):
 
 def planted(staging, mistake):
     file, edit, unit = MISTAKES[mistake]
-    plant = f"cp {file} /root/sound; sed -i '{edit}' {file}; systemctl restart {unit}"
-    return staging.changed("db2", plant, f"cat /root/sound > {file}; systemctl restart {unit}")
+    plant = f"cp {file} /var/tmp/sound; sed -i '{edit}' {file}; systemctl restart {unit}"
+    return staging.changed("db2", plant, f"cat /var/tmp/sound > {file}; systemctl restart {unit}")
 
 
 def duties(assessment, state):

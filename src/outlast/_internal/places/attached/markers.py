@@ -25,6 +25,6 @@ class GuardedMarkers(TableMarkers):
             finally:
                 self._cluster.is_load_paused = False
 
-    async def disconnect_lagging(self, primary: str, marker: int) -> None:
+    async def disconnect_lagging(self, primary: str, marker: int, *, only_synchronous: bool = True) -> None:
         if self._cluster.attached.allows("faults=backend_terminate"):
-            await super().disconnect_lagging(primary, marker)
+            await super().disconnect_lagging(primary, marker, only_synchronous=only_synchronous)
