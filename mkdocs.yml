@@ -60,6 +60,7 @@ nav:
       - guides/troubleshooting.md
   - Concepts:
       - concepts/verdicts.md
+      - concepts/tour.md
       - concepts/labs.md
       - concepts/track-record.md
   - Systems:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from reports import run_of
@@ -13,7 +13,10 @@ from outlast._internal.base.config import ClusterSpec, DrillSpec, load_cluster
 from outlast._internal.base.config.loader import load_drill_to_run
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.checkers.availability.duties import duties_finding
 from outlast._internal.results.checkers.base import Evidence, Verdict, worst
+from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.report.findings import CheckResult
 from outlast._internal.results.report.run_report import OpCounts
 
@@ -25,6 +28,7 @@ class Happening:
     Attributes:
         failover: Whether a failover happened. None means whatever the drill expects.
         busy: Whether the machine was overloaded.
+        duties: What a step of the tour records. None means that it proves all that was planned.
     """
 
     lost: int = 0
@@ -37,6 +41,7 @@ class Happening:
     took_effect: bool = True
     busy: bool = False
     acked: int = 100
+    duties: Sequence[HostDuty] | None = None
 
 
 def _check(name: str, holds: bool, value: Any, limit: Any, **more: Any) -> CheckResult:
@@ -82,6 +87,9 @@ def report_of(drill: DrillSpec, run: Happening) -> RunEnd:
             else [_check("leader_changes", failover == bool(wanted), int(failover), wanted)]
         ),
     ]
+    if run.duties is not None:
+        found = duties_finding(run.duties, "")
+        checks.append(CheckResult(found.name, found.verdict, found.summary, evidence=found.evidence))
     primaries = [(0.0, "a"), *([(20.0, "b")] if failover else [])]
     report = run_of(
         drill.name,
@@ -98,6 +106,13 @@ def report_of(drill: DrillSpec, run: Happening) -> RunEnd:
         ),
     )
     return RunEnd(0, report.to_document())
+
+
+def proved_duties(drill: DrillSpec, spec: ClusterSpec) -> list[HostDuty]:
+    """Return all the duties that a step of the tour plans, as proved."""
+    plugin = system(spec.system)
+    (step,) = (failure for failure in plugin.failures(spec) if failure.drill.name == drill.name)
+    return [replace(duty, state="proved") for duty in (*step.duties, *plugin.feature_duties(spec))]
 
 
 @dataclass
@@ -124,6 +139,8 @@ class ScriptedLabs:
                 await asyncio.Event().wait()
             finally:
                 self.stopped += 1
+        if drill.tour and isinstance(happening, Happening) and happening.duties is None:
+            happening = replace(happening, duties=proved_duties(drill, spec))
         assert happening is not None
         self.now_ns += int(self.run_s * NS_PER_S / self.places)
         return happening if isinstance(happening, RunEnd) else report_of(drill, happening)

@@ -17,6 +17,8 @@ from typing import Literal
 
 from outlast._internal.deployment.formats.settings import Edit, FileSetting
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.results.history.coverage import FOLLOWS as FOLLOWS
+from outlast._internal.results.history.coverage import TAKES_OVER as TAKES_OVER
 from outlast._internal.results.history.coverage import TOUR
 
 

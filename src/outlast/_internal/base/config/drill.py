@@ -413,8 +413,8 @@ class DrillSpec:
     def __post_init__(self) -> None:
         if self.duration_s <= 0:
             raise problem("must be greater than zero", "duration")
-        if self.tour and not self._fits_tour():
-            raise problem("needs the workload append alone, and a timeline with one fault", "tour")
+        if self.tour and not self._has_one_fault():
+            raise problem("needs a timeline with one fault", "tour")
         for index, entry in enumerate(self.timeline):
             if entry.at_s >= self.duration_s:
                 raise problem(
@@ -427,9 +427,8 @@ class DrillSpec:
             if entry.every_s and (self.duration_s - entry.at_s) / entry.every_s > OCCURRENCES_MAX:
                 raise problem(f"repeats more than {OCCURRENCES_MAX} times", "timeline", index, "every")
 
-    def _fits_tour(self) -> bool:
-        has_one_fault = [bool(entry.fault) and not entry.every_s for entry in self.timeline] == [True]
-        return has_one_fault and list(self.workload) == ["append"]
+    def _has_one_fault(self) -> bool:
+        return [bool(entry.fault) and not entry.every_s for entry in self.timeline] == [True]
 
     def workloads(self) -> tuple[WorkloadSpec, ...]:
         """Return the workloads in the order in which they were written."""

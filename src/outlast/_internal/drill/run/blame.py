@@ -15,6 +15,7 @@ from outlast._internal.drill.run.cause_rules import refusal_patterns
 from outlast._internal.drill.run.log_excerpts import folded_lines
 from outlast._internal.drill.run.stored_configuration import known_secrets
 from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.hooks import HasSideLogs
 from outlast._internal.lab.interfaces.hops import ProbesHops, StuckHop
 from outlast._internal.results.checkers.causes.search import HOP_LOG
 from outlast._internal.results.history.history import LogExcerpt
@@ -31,17 +32,6 @@ _ROUTINE: Final = re.compile(
     r"|\.history|(?i:etcd)|MaxRetryError|Request failed to|failed in logger"
 )
 """Matches the errors that a sound host also logs around a failover."""
-_OTHER_LOGS: Final = (
-    "etcd",
-    "consul",
-    "zookeeper",
-    "haproxy",
-    "pgbouncer",
-    "keepalived",
-    "fault",
-    "unsupported",
-)
-"""The logs that do not explain what a database node did."""
 
 
 async def probe_hops(cluster: Cluster, since_ns: int, route: str = "") -> StuckHop | None:
@@ -88,8 +78,9 @@ def telling_error(cluster: Cluster, host: str, since_ns: int, program: str = "")
         return bool(_LASTING.search(line.text)), is_refusal, bool(_SEVERE.search(line.text))
 
     errors = []
+    other_logs = cluster.side_logs if isinstance(cluster, HasSideLogs) else ()
     for line in folded_lines(cluster, host, since_ns, now_ns()):
-        is_wanted = line.log.startswith(program) if program else line.log not in _OTHER_LOGS
+        is_wanted = line.log.startswith(program) if program else line.log not in other_logs
         if is_wanted and any(weight(line)) and not _ROUTINE.search(line.text):
             errors.append(line)
     if not errors:

@@ -181,7 +181,7 @@ def prepare_drill(
             )
     check_restorable(drill, cluster)
     if drill.tour:
-        _check_tour(drill.name, drill.tour, cluster)
+        _check_tour(drill, drill.tour, cluster)
     if check_timeline:
         check_timeline_fits(drill, cluster, first_primary)
     return PreparedDrill(
@@ -189,9 +189,18 @@ def prepare_drill(
     )
 
 
-def _check_tour(name: str, tour: TourStep, cluster: Cluster) -> None:
+def _check_tour(drill: DrillSpec, tour: TourStep, cluster: Cluster) -> None:
+    name = drill.name
     if not isinstance(cluster, WritesMarkers):
         raise UnavailableError(f"{name} is a step of the tour, which {cluster.spec.system} does not support")
+    if list(drill.workload) != [cluster.toured_workload]:
+        reason = f"a step of the tour needs the workload {cluster.toured_workload} alone"
+        raise UnsuitableError(reason, file=f"drill {name}", key="workload")
+    program = drill.timeline[0].params.get("process")
+    if tour.kind == "handover" and all(carrier.program != program for carrier in tour.carriers):
+        raise UnsuitableError(
+            "must list the program that the fault stops", file=f"drill {name}", key="tour.carriers"
+        )
     nodes = [node.name for node in cluster.spec.nodes]
     for key, node in (("primary", tour.primary), ("successor", tour.successor)):
         if node not in nodes and (node or tour.kind == "takeover"):

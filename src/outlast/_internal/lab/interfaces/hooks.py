@@ -17,6 +17,13 @@ class HasRunNotes(Protocol):
 
 
 @runtime_checkable
+class HasSideLogs(Protocol):
+    """A cluster whose hosts have logs that do not explain what a database node did, such as a proxy's."""
+
+    side_logs: tuple[str, ...]
+
+
+@runtime_checkable
 class HasStatedDsn(Protocol):
     """A cluster for which the user has stated how clients connect."""
 

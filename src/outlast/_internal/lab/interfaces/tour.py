@@ -29,7 +29,9 @@ class Markers(Protocol):
 
 @runtime_checkable
 class WritesMarkers(Protocol):
-    """A cluster that can be toured."""
+    """A cluster that can be toured, under the workload that ``toured_workload`` names."""
+
+    toured_workload: str
 
     def markers(self) -> Markers: ...
 

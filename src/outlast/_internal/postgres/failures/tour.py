@@ -178,7 +178,7 @@ class _TourPlan:
 
     def _double_losses(self) -> Iterator[FailureMode]:
         """Yield the losses of two members together, so that each member of a large quorum is in one."""
-        pairs: list[Sequence[str]] = []
+        pairs: list[tuple[str, str]] = []
         if self._ring and len(self._voters) >= _SURVIVES_TWO:
             voters = sorted(self._voters, key=lambda host: host not in self._nodes)
             half = len(voters) // 2

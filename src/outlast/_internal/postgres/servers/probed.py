@@ -64,6 +64,17 @@ may move on to another statement within a fraction of a second.
 class ProbedServers(ABC):
     """A mixin that implements the capabilities in ``lab.interfaces.probes`` on top of ``connect``."""
 
+    side_logs: tuple[str, ...] = (
+        "etcd",
+        "consul",
+        "zookeeper",
+        "haproxy",
+        "pgbouncer",
+        "keepalived",
+        "fault",
+        "unsupported",
+    )
+    toured_workload = "append"
     synchronous_commit = ""
     """The clients' value of synchronous_commit if it is known to differ from the servers' files, or else ""."""
     _prepares_probes = False

@@ -126,7 +126,7 @@ class RepeatedFailures:
         if changes := drill.checks.get("leader_changes"):
             drill = replace(drill, checks={**drill.checks, "leader_changes": changes + 1})
         if step.move != "loss":
-            move = TimelineEntry(at_s=START_S, action=self._catalog.move, on="primary", params={"to": host})
+            move = TimelineEntry(at_s=START_S, action=step.move, on="primary", params={"to": host})
             return replace(failure, drill=replace(_after([move], drill), sequential=True))
         if drill.timeline[0].heal == "never":
             return None

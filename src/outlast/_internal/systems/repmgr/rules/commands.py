@@ -11,8 +11,7 @@ from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.formats.unknown import is_known
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.repmgr import RepmgrNode
-from outlast._internal.results.history.coverage import FOLLOWS, TAKES_OVER
-from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.rule import FOLLOWS, TAKES_OVER, Problem, ReviewRule, RuleExample
 from outlast._internal.review.subjects import each_repmgr, known_to
 
 _PROMOTE: Final = "promote_command='repmgr standby promote'"

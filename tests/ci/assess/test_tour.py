@@ -1,0 +1,67 @@
+"""The tour's plan, and how its steps become a verdict."""
+
+from dataclasses import replace
+
+import pytest
+from checkout import CHECKOUT
+from scripted_labs import Happening, proved_duties, report_of
+
+from outlast._internal.assess.experiment import experiment_of
+from outlast._internal.assess.outcome import outcome_of
+from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.assess.tour_outcome import needs_detour, with_duties
+from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.assessment import FindingKind
+from outlast._internal.results.history.coverage import HostDuty
+
+
+def failures_of(spec):
+    return {failure.drill.name: failure for failure in system(spec.system).failures(spec)}
+
+
+@pytest.mark.parametrize("manager", ["patroni", "repmgr", "pg_auto_failover", "pgpool", "streaming"])
+def test_each_of_five_nodes_has_its_duties_and_two_are_lost_together(manager):
+    spec = load_cluster(manager, ["nodes=5"])
+    duties = {(duty.host, duty.duty) for failure in failures_of(spec).values() for duty in failure.duties}
+    assert duties >= {(node.name, duty) for node in spec.nodes for duty in ("follows", "rejoins")}
+    assert ("cluster", "2 hosts' loss is survived") in duties
+
+
+def test_a_stop_is_brief_only_if_no_other_instance_can_stand_in():
+    failures = failures_of(load_cluster(str(CHECKOUT / "examples/patroni-keepalived")))
+    runnable, stop = list(failures.values()), failures["haproxy-stop"]
+    assert FailureSelection().lists(failures["pgbouncer-stop"], runnable)
+    assert not FailureSelection().lists(stop, runnable)
+    assert FailureSelection(accepted=("haproxy-stop:downtime",)).lists(stop, runnable)
+    assert FailureSelection().lists(stop, [failure for failure in runnable if not failure.duties])
+
+
+@pytest.fixture(scope="module")
+def step():
+    spec = load_cluster("patroni")
+    return experiment_of([failure for failure in failures_of(spec).values() if failure.duties][1], spec, 45)
+
+
+def outcome_with(step, duties, **measured):
+    end = report_of(step.drill, Happening(duties=duties, **measured))
+    return with_duties(outcome_of(end, step, 1, None), end.document, step)
+
+
+def test_a_step_has_a_verdict_only_if_it_decided_every_planned_duty(step):
+    duties = proved_duties(step.drill, step.spec)
+    assert not outcome_with(step, duties).gap
+    assert "takes over" in outcome_with(step, duties[1:]).gap
+
+
+def test_a_failure_before_the_takeover_is_a_finding_and_calls_for_a_detour(step):
+    outcome = outcome_with(step, [HostDuty("a", "follows", "failed", "a did not follow b")])
+    assert outcome.found[FindingKind.NO_REJOIN].summary == "a did not follow b"
+    assert needs_detour(outcome, step)
+
+
+@pytest.mark.parametrize(("busy", "states"), [(False, ["failed"]), (True, [])])
+def test_a_late_takeover_fails_unless_overload_explains_it(step, busy, states):
+    late = replace(proved_duties(step.drill, step.spec)[0], downtime_s=50)
+    outcome = outcome_with(step, [late], outage_s=50, busy=busy)
+    assert [duty.state for duty in outcome.duties] == states
