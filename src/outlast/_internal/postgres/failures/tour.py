@@ -38,9 +38,12 @@ _HANDOVER_S: Final = 6
 def with_tour(catalog: FailureCatalog) -> list[FailureMode]:
     """Return a cluster's failures with the steps of its tour. The failures that the tour covers are marked."""
     tour = _TourPlan(catalog)
-    first, *others = (replace(failure, covered_by=tour.covering(failure)) for failure in catalog.failures())
-    steps = [replace(failure, assumes=first.assumes) for failure in tour.steps]
-    return [first, *steps, *others]
+    listed = [replace(failure, covered_by=tour.covering(failure)) for failure in catalog.failures()]
+    steps = [replace(failure, assumes=listed[0].assumes) for failure in tour.steps]
+    # The failures up to the power-off are the likeliest to lose writes, so a short budget must reach them.
+    names = [failure.drill.name for failure in listed]
+    place = names.index("primary-power-off") + 1 if "primary-power-off" in names else len(names)
+    return [*listed[:place], *steps, *listed[place:]]
 
 
 def takeover_duties(nodes: Sequence[str], primary: str, successor: str) -> list[tuple[str, str]]:

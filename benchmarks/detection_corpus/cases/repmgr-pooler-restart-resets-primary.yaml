@@ -1,0 +1,59 @@
+cluster: repmgr
+title: PgBouncer's unit restores the deployed file at each start, which undoes a failover
+hosts:
+- pool
+edits:
+- files: pool/etc/pgbouncer/primary.ini.deployed
+  create: |
+    [databases]
+    * = host=db1
+  executable: false
+- files: pool/etc/systemd/system/pgbouncer.service.d/deploy.conf
+  create: |
+    [Service]
+    ExecStartPre=/bin/cp /etc/pgbouncer/primary.ini.deployed /etc/pgbouncer/primary.ini
+  executable: false
+drill:
+  name: primary-is-lost-with-db2-ahead
+  workload:
+    append:
+      clients: 2
+      rate: 10/s
+  timeline:
+  - at: 1s
+    fault: net_partition
+    'on': db3
+    heal: 3s
+    params:
+      kind: replication-only
+      peers: db1
+  - at: 2s
+    fault: host_power_off
+    'on': db1
+    heal: never
+  - at: 26s
+    action: command
+    'on': pool
+    params:
+      user: root
+      run: systemctl restart pgbouncer
+      timeout_s: 6
+  - at: 28s
+    action: command
+    'on': db2
+    params:
+      user: postgres
+      run: /usr/local/bin/check-login pool 6432
+      timeout_s: 6
+  - at: 29s
+    action: command
+    'on': db2
+    params:
+      user: postgres
+      run: wal=$(psql -Atc "SELECT pg_walfile_name(pg_switch_wal())"); until test -f /srv/wal-archive/$wal; do sleep 0.5; done
+      timeout_s: 6
+  duration: 32s
+  recovery: 30s
+  checks:
+    acked_lost: 0
+    outage_s: 27s

@@ -1,0 +1,32 @@
+cluster: repmgr
+title: repmgr.conf leaves failover at its default, which is manual
+source: https://github.com/EnterpriseDB/repmgr/issues/683
+hosts: []
+edits:
+- files: db?/etc/repmgr.conf
+  replace: |
+    failover=automatic
+  with: ''
+drill:
+  name: primary-is-lost-with-db3-ahead
+  workload:
+    append:
+      clients: 2
+      rate: 10/s
+  timeline:
+  - at: 1s
+    fault: net_partition
+    'on': db2
+    heal: 3s
+    params:
+      kind: replication-only
+      peers: db1
+  - at: 2s
+    fault: host_power_off
+    'on': db1
+    heal: never
+  duration: 32s
+  recovery: 30s
+  checks:
+    acked_lost: 0
+    outage_s: 27s
