@@ -29,6 +29,7 @@ class Happening:
         failover: Whether a failover happened. None means whatever the drill expects.
         busy: Whether the machine was overloaded.
         duties: What a step of the tour records. None means that it proves all that was planned.
+        obstacle: Why that step ended early.
     """
 
     lost: int = 0
@@ -42,6 +43,7 @@ class Happening:
     busy: bool = False
     acked: int = 100
     duties: Sequence[HostDuty] | None = None
+    obstacle: str = ""
 
 
 def _check(name: str, holds: bool, value: Any, limit: Any, **more: Any) -> CheckResult:
@@ -88,7 +90,7 @@ def report_of(drill: DrillSpec, run: Happening) -> RunEnd:
         ),
     ]
     if run.duties is not None:
-        found = duties_finding(run.duties, "")
+        found = duties_finding(run.duties, run.obstacle)
         checks.append(CheckResult(found.name, found.verdict, found.summary, evidence=found.evidence))
     primaries = [(0.0, "a"), *([(20.0, "b")] if failover else [])]
     report = run_of(

@@ -54,6 +54,12 @@ def test_a_step_has_a_verdict_only_if_it_decided_every_planned_duty(step):
     assert "takes over" in outcome_with(step, duties[1:]).gap
 
 
+def test_a_step_that_ended_early_or_could_not_probe_a_slot_has_no_verdict(step):
+    duties = proved_duties(step.drill, step.spec)
+    assert "no primary" in outcome_with(step, duties, obstacle="no primary").gap
+    assert "slot a carries on" in outcome_with(step, [*duties, HostDuty("cluster", "slot a carries on")]).gap
+
+
 def test_a_failure_before_the_takeover_is_a_finding_and_calls_for_a_detour(step):
     outcome = outcome_with(step, [HostDuty("a", "follows", "failed", "a did not follow b")])
     assert outcome.found[FindingKind.NO_REJOIN].summary == "a did not follow b"

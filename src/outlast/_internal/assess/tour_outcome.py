@@ -25,7 +25,8 @@ def with_duties(outcome: RunOutcome, report: Document, experiment: Experiment) -
         return outcome
     duties = [HostDuty(**stored) for stored in check["evidence"][0]["details"][DUTIES]]
     is_overloaded = any(other.get("obstacle") == "overload" for other in report["checks"])
-    if is_overloaded or not outcome.is_evidence or check["verdict"] == "invalid":
+    # The check is undecided if the step ended early, or if a gap in the lab may explain a failed duty.
+    if is_overloaded or not outcome.is_evidence or check["verdict"] not in ("pass", "fail"):
         return replace(outcome, gap=outcome.gap or check["summary"])
     reasons: dict[FindingKind, list[str]] = {}
     for duty in duties:
@@ -46,10 +47,11 @@ def with_duties(outcome: RunOutcome, report: Document, experiment: Experiment) -
 
 
 def undecided(outcome: RunOutcome, experiment: Experiment) -> list[HostDuty]:
-    """Return the planned duties of a step on which a run has no result."""
+    """Return the duties, planned or met during the run, on which a step has no result."""
     results = [duty for duty in outcome.duties if duty.state != "untested" or not duty.is_testable]
     decided = {(duty.host, duty.duty) for duty in results}
-    return [duty for duty in experiment.failure.duties if (duty.host, duty.duty) not in decided]
+    known = (*experiment.failure.duties, *outcome.duties)
+    return [duty for duty in known if (duty.host, duty.duty) not in decided]
 
 
 def needs_detour(outcome: RunOutcome, experiment: Experiment) -> bool:
