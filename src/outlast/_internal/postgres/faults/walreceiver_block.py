@@ -222,7 +222,7 @@ class CommitReplyLost(StatementCancelInSyncWait):
                 with contextlib.suppress(StalledError):
                     await wait_for(no_commit, unscaled(number(injection.params, "wait_s")), "a commit")
                     await asyncio.sleep(_GATHER_S)
-                    await rows(cluster, target, f"SELECT pg_terminate_backend(pid) FROM ({waiters}) w")
+                    await _terminate(cluster, target, waiters)
         finally:
             await _signal(cluster, injection, signal.SIGCONT)
 
@@ -242,6 +242,20 @@ class CommitReplyLost(StatementCancelInSyncWait):
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Resume the WAL receivers, in case Outlast was killed during ``act``."""
         await _signal(cluster, injection, signal.SIGCONT)
+
+
+async def _terminate(cluster: Cluster, node: str, sessions: str) -> None:
+    """Terminate the sessions that a query lists, and wait until they have left it.
+
+    A session that the standby releases before it has handled the signal would still reply to its client.
+    """
+    signalled = set(await rows(cluster, node, f"SELECT pid, pg_terminate_backend(pid) FROM ({sessions}) w"))
+
+    async def still_waiting() -> str:
+        waiting = await rows(cluster, node, sessions)
+        return "a session is waiting" if any((pid, True) in signalled for (pid,) in waiting) else ""
+
+    await wait_for(still_waiting, _GATHER_S, "the sessions to end")
 
 
 def _logged_since(cluster: Cluster, injection: Injection, target: str, message: bytes) -> int:
