@@ -1,6 +1,7 @@
 """The list of failures, the remedies and the patch follow the effective settings, however the files are arranged."""
 
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -93,7 +94,8 @@ def test_directories_of_patroni_and_haproxy_get_the_same_list_and_a_patch():
     use_directories()
     spec = read()
     assert system(spec.system).simulated_spec(spec) == simulated
-    assert failures(spec) == listed
+    # HAProxy now has a unit of its own, so its restart is not a guess.
+    assert failures(spec) == listed | {"haproxy-kill": replace(listed["haproxy-kill"], guesses=())}
     assert remedies(spec, FindingKind.SLOW_RECOVERY) == offered
     settings = {"sync": "on", "haproxy.inter": "700ms", "nodes.2.tags.nofailover": True}
     assert applied(spec, settings) == sorted(
@@ -126,7 +128,8 @@ def test_a_setting_that_one_standby_overrides_is_fixed_in_its_file():
     listed = failures(read())
     edit("prod/db2.yml", "  data_dir:", "  parameters: {synchronous_commit: local}\n  data_dir:")
     spec, remedy = read(), {"postgresql.parameters.synchronous_commit": "on"}
-    assert failures(spec) == listed
+    assert {name: failure for name, failure in failures(spec).items() if not failure.repeats} == listed
+    assert "primary-partition-on-db2" in failures(spec)
     assert "postgresql.synchronous_commit" not in facts_of(spec)["settings"]
     assert remedy in remedies(spec, FindingKind.LOST_WRITES)
     applied(spec, remedy)

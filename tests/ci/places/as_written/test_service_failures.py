@@ -313,15 +313,8 @@ def test_a_service_that_is_not_enabled_is_named_after_a_power_failure():
     assert "systemctl enable keepalived on db2" in system(spec.system).advice(spec, symptom)
 
 
-def test_a_pooled_route_that_no_client_takes_is_listed_as_not_tested():
-    def pooled_routes():
-        spec = read()
-        untested = map(repr, system(spec.system).untested_failures(spec))
-        return [item for item in untested if "PgBouncer's routes" in item]
-
+def test_a_pooled_route_that_the_workload_does_not_take_is_a_duty():
     by_host()
-    edit("db?/etc/pgbouncer/pgbouncer.ini", "[databases]\n", "[databases]\nerp = host=127.0.0.1\n")
-    assert not pooled_routes()
     edit("db?/etc/pgbouncer/pgbouncer.ini", "[databases]\n", "[databases]\nerp_ro = host=db2\n")
-    (item,) = pooled_routes()
-    assert "routes for erp_ro to db2:5432" in item
+    spec = read()
+    assert any("erp_ro" in duty.duty for duty in system(spec.system).feature_duties(spec))

@@ -84,6 +84,8 @@ def _files_by_program(
     for path, file in host.files.items():
         if file.origin and path not in skipped and not _NOT_COMPARED.search(path):
             words = code_of(file.as_written.text).split()
+            if b"\0" in file.content and file.origin not in owners:
+                continue  # data, such as a backup
             setting = ComparableSetting((path,), " ".join([str(file.is_executable), *words]))
             files[owners.get(file.origin, "")][setting] = FileSetting("file", file.origin)
     return files
