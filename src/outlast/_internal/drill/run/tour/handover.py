@@ -82,7 +82,10 @@ class _Instances:
             await self._start_again()
         else:
             proofs.prove(
-                holder, hands_over(program), f"{holder} gave the address up when another host came back"
+                holder,
+                hands_over(program),
+                f"{holder} gave the address up when another host came back",
+                "by preemption",
             )
 
     async def stop_each_holder(self) -> None:
