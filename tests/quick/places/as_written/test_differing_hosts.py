@@ -44,8 +44,8 @@ def test_a_hosts_own_name_is_no_difference(tmp_path):
 def test_one_of_two_like_hosts_becomes_the_primary_for_a_script_that_differs(tmp_path):
     found = repeats(cluster(tmp_path, "db[23]/**/role-change.sh", "reload", "restart"))
     assert {failure.host for failure in found.values()} == {"db2"}
-    move, hang = found["manager-hang-on-db2"].drill.timeline
-    assert (move.params["to"], hang.fault) == ("db2", "process_pause")
+    drill = found["manager-hang-on-db2"].drill
+    assert (drill.tour.primary, drill.timeline[0].fault) == ("db2", "process_pause")
 
 
 def test_a_repeat_outlives_the_fix_that_makes_the_hosts_alike(wrong_port):

@@ -400,7 +400,7 @@ class DrillSpec:
     tour: TourStep | None = Field(
         default=None,
         description="written by an assessment: makes the drill a step of its tour, which decides when the timeline's "
-        "one fault is injected and healed",
+        "one fault is injected and healed, and ends the run; the duration is then only an estimate",
     )
     shipped_keys: Annotated[SkipJsonSchema[frozenset[str]], Field(exclude=True)] = dataclasses.field(
         default=frozenset(), init=False, compare=False, repr=False

@@ -50,6 +50,7 @@ class TourStep:
         divergence_obstacle: Why ``diverges`` is off, for the report.
         settle_s: How long the manager may need to record a change of roles.
         switches_over: Whether a ``loss`` includes a switchover, which shows that the DCS still works.
+        has_no_manager: Whether Outlast's simulated operator carries out the failovers.
         is_cautious: Whether the step ends at the first failed duty, and never has two members down. A standby then
             lags only if ``diverges`` is on, because a successor that is passed over has diverged too.
     """
@@ -64,5 +65,6 @@ class TourStep:
     divergence_obstacle: str = ""
     settle_s: DurationS = 2.0
     switches_over: Switch = False
+    has_no_manager: Switch = False
     is_cautious: Switch = False
     carriers: tuple[WriteCarrier, ...] = ()

@@ -8,9 +8,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import random
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
-from typing import Final, Protocol, TypeVar, cast, runtime_checkable
+from typing import Final, Protocol, TypeVar, runtime_checkable
 
 from outlast._internal.base.clock import now_ns, seconds_until
 from outlast._internal.base.errors import ClusterError, OutlastError
@@ -19,14 +18,14 @@ from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.faults.base import Fault
 from outlast._internal.drill.faults.journal import RETRY_S
 from outlast._internal.drill.faults.registry import fault
-from outlast._internal.drill.faults.targets import resolve
 from outlast._internal.drill.run.failover_wait import Observed, new_primary
 from outlast._internal.drill.run.injections import Injections, OpenInjection
 from outlast._internal.drill.run.plan import PlannedInjection, step_rng
 from outlast._internal.drill.run.unaided import is_repeat_of
+from outlast._internal.drill.run.worst_timing import wait_for_worst_moment
 from outlast._internal.lab.interfaces.base import Cluster, HasPrimary
-from outlast._internal.lab.interfaces.hooks import ExpectsResets, ReroutesSlowly, WatchesQueries
-from outlast._internal.lab.interfaces.registry import is_external, system
+from outlast._internal.lab.interfaces.hooks import ReroutesSlowly
+from outlast._internal.lab.interfaces.registry import is_external
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.results.history.history import FaultRecord
 
@@ -41,8 +40,6 @@ The targets are resolved early so that resolving them does not delay the injecti
 T = TypeVar("T")
 Recovered = Callable[[Sequence[FaultRecord]], Awaitable[None]]
 
-_ROUND_S: Final = 0.3
-"""The time allowed between the cluster manager's query to PostgreSQL and the renewal of the leader key."""
 _HEALTH_POLL_S: Final = 1.0
 _EXTERNAL_RECOVERY_S: Final = 120.0
 
@@ -245,7 +242,7 @@ class Nemesis(Injections):
             if resumed:
                 await resumed()
         if step.worst_timing:
-            await _worst_moment(
+            await wait_for_worst_moment(
                 self._cluster, step, step_rng(self._seed, place), self._say, is_first=not place
             )
         return now_ns() - aimed_ns
@@ -281,15 +278,6 @@ class Nemesis(Injections):
                 await asyncio.sleep(self._cluster.rerouting_s)
 
 
-async def _expect_reset(cluster: Cluster, node: str, say: Callable[[str], None]) -> None:
-    """Prepare a node for a reset by its watchdog, so that the reset causes the longest possible downtime."""
-    is_arranged = False
-    with contextlib.suppress(ClusterError):  # raised if no DCS member answers an anonymous query
-        is_arranged = not isinstance(cluster, ExpectsResets) or await cluster.expect_reset(node)
-    if not is_arranged:
-        say(f"the leader of the DCS cannot be moved to {node}, so the downtime may not be the longest")
-
-
 @runtime_checkable
 class _RecordsSyncLate(Protocol):
     """A cluster in which a standby shows as synchronous before the manager records that standby as promotable."""
@@ -322,29 +310,3 @@ async def _wait_until_healthy(cluster: Cluster) -> str:
     if isinstance(cluster, _RecordsSyncLate) and cluster.spec.sync != "off":
         await asyncio.sleep(cluster.sync_record_delay_s)
     return ""
-
-
-async def _worst_moment(
-    cluster: Cluster,
-    step: PlannedInjection,
-    rng: random.Random,
-    say: Callable[[str], None],
-    *,
-    is_first: bool,
-) -> None:
-    """Wait for the point in the manager's loop at which a fault takes longest to detect.
-
-    Unless this is the first step, the wait includes one extra iteration of the manager's loop.
-    """
-    timeout_s, query = cluster.model.outage_s, system(cluster.spec.system).manager_loop_query(cluster.spec)
-    with contextlib.suppress(ClusterError):  # the target does not exist; the injection reports that
-        nodes = {node.name for node in cluster.spec.nodes}
-        targets = [name for name in await resolve(step.on, cluster, rng) if name in nodes]
-        node = (targets or await resolve("primary", cluster, rng))[0]
-        if cluster.spec.watchdog and step.params.get("process") == "manager":
-            await _expect_reset(cluster, node, say)
-        for _ in range(1 if is_first else 2):
-            if not await cast(WatchesQueries, cluster).wait_for_change(node, query, timeout_s):
-                say(f"the manager's loop is not visible on {node}, so the downtime may not be the longest")
-                return
-            await asyncio.sleep(_ROUND_S)

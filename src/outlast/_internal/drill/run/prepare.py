@@ -13,6 +13,7 @@ from outlast._internal.base.config import ClusterSpec, DrillSpec, NodeSpec
 from outlast._internal.base.config.document import did_you_mean, dotted
 from outlast._internal.base.config.drill import check_targets
 from outlast._internal.base.config.imported import require_own_manager
+from outlast._internal.base.config.operator import turned_off
 from outlast._internal.base.config.tour import TourStep
 from outlast._internal.base.config.until import until_conflict
 from outlast._internal.base.errors import ConfigError, UnavailableError, UnsuitableError
@@ -196,6 +197,17 @@ def _check_tour(drill: DrillSpec, tour: TourStep, cluster: Cluster) -> None:
     if list(drill.workload) != [cluster.toured_workload]:
         reason = f"a step of the tour needs the workload {cluster.toured_workload} alone"
         raise UnsuitableError(reason, file=f"drill {name}", key="workload")
+    unsupported = {
+        "fast_forward": drill.fast_forward,
+        "worst_timing": drill.worst_timing and tour.kind in ("takeover", "handover"),
+        "unaided": drill.unaided is False,
+        "operator": bool(turned_off(drill.operator)),
+        "timeline.0.heal": drill.timeline[0].heal == "never",
+    }
+    for key, is_stated in unsupported.items():
+        if is_stated:
+            reason, hint = "cannot be used in this step of the tour", "remove it, or remove the key tour"
+            raise UnsuitableError(reason, file=f"drill {name}", key=key, hint=hint)
     program = drill.timeline[0].params.get("process")
     if tour.kind == "handover" and all(carrier.program != program for carrier in tour.carriers):
         raise UnsuitableError(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from outlast._internal.base.config.tour import TourStep
 from outlast._internal.base.lab_differences import SIMULATED_OPERATOR
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.postgres.failures.standard import FailureCatalog
@@ -22,6 +23,9 @@ class StreamingFailures(FailureCatalog):
         failover.
         """
         return name != "connections-exhausted" and super().supports(name)
+
+    def tour_step(self) -> TourStep:
+        return replace(super().tour_step(), has_no_manager=True)
 
     def failures(self) -> Iterator[FailureMode]:
         """Yield the standard failures, each marked as assuming that an operator performs the recovery."""

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import AsyncIterator, Callable, Sequence
+from functools import partial
 
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import HostError
 from outlast._internal.drill.faults.base import Fault, with_defaults
+from outlast._internal.drill.faults.targets import resolve
 from outlast._internal.drill.run.cluster_subject import ClusterSubject
 from outlast._internal.drill.run.injections import Injections, OpenInjection
 from outlast._internal.drill.run.plan import step_rng
+from outlast._internal.drill.run.worst_timing import wait_for_worst_moment
 from outlast._internal.results.history.coverage import PAUSED_NS
 
 
@@ -33,6 +36,15 @@ class TourFaults(Injections):
         if not self.record(opened).effective:
             raise HostError(f"{name} did not take effect: {self.record(opened).evidence}")
         return opened
+
+    async def start_planned(self) -> OpenInjection:
+        """Inject the timeline's fault on the hosts that it names. Raises what ``start`` raises."""
+        planned, rng = self.planned, partial(step_rng, self._seed, 0)
+        if planned.worst_timing:
+            await wait_for_worst_moment(self._cluster, planned, rng(), self._say, is_first=True)
+        return await self.start(
+            planned.fault, await resolve(planned.on, self._cluster, rng()), **planned.params
+        )
 
     @contextlib.asynccontextmanager
     async def replication_cut(self, primary: str, standbys: Sequence[str]) -> AsyncIterator[OpenInjection]:

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import random
 from collections.abc import Sequence
 
 from outlast._internal.base.clock import now_ns, seconds_until
 from outlast._internal.base.errors import HostError, StalledError
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.base.wording import joined
-from outlast._internal.drill.faults.targets import resolve
 from outlast._internal.drill.run.injections import OpenInjection
 from outlast._internal.drill.run.tour.proofs import StepProofs
 from outlast._internal.drill.run.tour.rejoin import prove_return
@@ -58,8 +56,7 @@ async def hold_fault(proofs: StepProofs) -> None:
 async def _hold(proofs: StepProofs) -> tuple[OpenInjection, int, float | None]:
     """Inject the timeline's fault. Return it with its time, and the downtime or None if the clients are still down."""
     faults, planned = proofs.faults, proofs.faults.planned
-    hosts = await resolve(planned.on, proofs.cluster, random.Random(0))
-    fault = await faults.start(planned.fault, hosts, **planned.params)
+    fault = await faults.start_planned()
     since_ns = faults.record(fault).started_ns
     downtime_s = await proofs.downtime_s(since_ns)
     if not isinstance(planned.heal, str):  # a primary that has lost the DCS goes on writing for a while

@@ -8,7 +8,7 @@ from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.errors import StalledError
 from outlast._internal.drill.run.tour.handover import make_leader
 from outlast._internal.drill.run.tour.proofs import StepEndedError, StepProofs
-from outlast._internal.drill.run.tour.rejoin import prove_return
+from outlast._internal.drill.run.tour.rejoin import BY_OPERATOR, prove_return
 from outlast._internal.drill.run.tour.steering import LostPrimary, lose_primary, make_synchronous, settle
 from outlast._internal.results.history.coverage import LOSS_SURVIVED, TAKES_OVER, HostDuty, fails_over
 
@@ -117,8 +117,9 @@ async def _fail_over(proofs: StepProofs, primary: str, successor: str) -> LostPr
         reason = f"{successor} had the most WAL when {primary} was lost, but {elected} took over"
         await proofs.fail_with_log(successor, TAKES_OVER, reason, lost.at_ns)
         await _judge_leader(proofs, f"it passed {successor} over", lost.at_ns)
-    reason = f"{elected} took over by itself when {primary} was lost"
-    proofs.prove(elected, TAKES_OVER, reason, downtime_s=downtime_s)
+    label = BY_OPERATOR if proofs.step.has_no_manager else ""
+    how = "was promoted by the simulated operator" if label else "took over by itself"
+    proofs.prove(elected, TAKES_OVER, f"{elected} {how} when {primary} was lost", label, downtime_s)
     if downtime_s is not None:
         proofs.prove(primary, LOSS_SURVIVED, f"the cluster worked without {primary}")
     # A successor that was passed over is ahead of the new primary, so it need not be able to follow.

@@ -120,17 +120,15 @@ class RepeatedFailures:
             return None
         return replace(failure, drill=replace(failure.drill, timeline=(replace(fault, on=host),)))
 
-    def _as_primary(self, failure: FailureMode, host: str) -> FailureMode | None:
+    def _as_primary(self, failure: FailureMode, host: str) -> FailureMode:
         """Return the failure once ``host`` is the primary. Where no switchover moves the clients, a failover does."""
         drill, step = failure.drill, self._catalog.tour_step()
         if changes := drill.checks.get("leader_changes"):
             drill = replace(drill, checks={**drill.checks, "leader_changes": changes + 1})
-        if step.move != "loss":
-            move = TimelineEntry(at_s=START_S, action=step.move, on="primary", params={"to": host})
-            return replace(failure, drill=replace(_after([move], drill), sequential=True))
-        if drill.timeline[0].heal == "never":
-            return None
-        duration_s = drill.duration_s + self._catalog.failover_s + BRIEF_S
+        if drill.timeline[0].heal == "never":  # the step holds it until the clients write again or give up
+            drill = replace(drill, timeline=(replace(drill.timeline[0], heal="end"),))
+        move_s = self._catalog.failover_s if step.move == "loss" else step.settle_s
+        duration_s = drill.duration_s + move_s + BRIEF_S
         tour = replace(step, kind="fault", primary=host)
         return replace(failure, drill=replace(drill, tour=tour, duration_s=duration_s))
 
