@@ -63,10 +63,11 @@ class FirstFindingSearch(AssessmentListener):
     async def run(self, *, in_stages: bool) -> DetectionRun:
         """Assess. With ``in_stages``, the failures that test each host end before any other starts."""
         try:
-            if in_stages:
-                await self._run_stages()
-            else:
-                await self._assess(only=())
+            failures = await self._decisive_failures()
+            first = [failure for failure in failures if _tests_hosts(failure) or not in_stages]
+            for stage in (first, [failure for failure in failures if failure not in first]):
+                if stage and self._result.verdict != "fail":
+                    await self._assess(only=tuple(failure.drill.name for failure in stage))
         except (ConfigError, UnavailableError) as error:
             self._result.verdict, self._result.reason = "refused", error.message
         return self._result
@@ -84,17 +85,16 @@ class FirstFindingSearch(AssessmentListener):
     def _host_of(self, file: str) -> str:
         return file.removeprefix(f"{self._files}/").partition("/")[0]
 
-    async def _run_stages(self) -> None:
+    async def _decisive_failures(self) -> list[FailureMode]:
+        """Return the list without the failures that are accepted whatever they show."""
         async with Planner(replace(self._arguments, dry_run=True), self).planned() as plan:
             failures = [experiment.failure for experiment in plan.experiments]
-        first = tuple(failure.drill.name for failure in failures if _tests_hosts(failure))
-        rest = tuple(failure.drill.name for failure in failures if not _tests_hosts(failure))
-        for names in (first, rest):
-            if names and self._result.verdict != "fail":
-                await self._assess(only=names)
+        accepted = set(self._arguments.accept)
+        return [failure for failure in failures if accepted.isdisjoint((failure.drill.name, failure.repeats))]
 
     async def _assess(self, only: tuple[str, ...]) -> None:
-        async with Planner(replace(self._arguments, only=only), self).planned() as plan:
+        accept = tuple(value for value in self._arguments.accept if value.partition(":")[0] in only)
+        async with Planner(replace(self._arguments, only=only, accept=accept), self).planned() as plan:
             plan.place.tries_fixes = plan.place.explores = False
             # Without the review's errors, only a lab can fail the assessment.
             remarks = tuple(item for item in plan.review if item.severity != "error")

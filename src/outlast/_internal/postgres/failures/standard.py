@@ -292,9 +292,13 @@ class FailureCatalog:
         """Return whether writes wait for a timeout when a standby is lost."""
         return self.mode.waits and (not self.mode.is_quorum or self.mode.standbys <= self.mode.count)
 
+    def restarts_after_crash(self) -> bool:
+        """Return whether anything may restart a crashed server before a standby takes over."""
+        return self.restarts_postgres
+
     def _crash(self) -> FailureMode:
         name, title = "postgres-kill", "PostgreSQL crashes on the primary"
-        if not self.restarts_postgres:
+        if not self.restarts_after_crash():
             return self.replaced(name, title, step("process_kill", "primary", "after_failover"))
         # Both a restart and a failover are correct. The workload continues until writes succeed again. If the
         # manager's loop period is unknown, watch for longer, because the manager may still fail over after the

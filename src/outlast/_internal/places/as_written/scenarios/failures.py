@@ -9,6 +9,7 @@ from functools import cached_property
 from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.config.tour import Steering, TourStep
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.services import running
 from outlast._internal.deployment.stack.facts import uses_raft
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.places.as_written.reading.effective import (
@@ -85,6 +86,10 @@ class StackFailures(FailureCatalog):
     def redundant_hosts(self) -> list[str]:
         hosts = [*super().redundant_hosts(), *(service.name for service in self.spec.services)]
         return [host for host in hosts if not self._services.lone_proxy_loss(host)]
+
+    def restarts_after_crash(self) -> bool:
+        servers = running(stack_of(self.spec), "postgres")
+        return self._has_patroni or any(server.unit.get("Restart", "no") != "no" for server in servers)
 
     def standby_loss_stalls(self) -> bool:
         """Return whether losing a standby stalls clients. It does with Pgpool-II, whose sessions use every server."""
