@@ -21,6 +21,8 @@ from outlast._internal.results.checkers.causes.search import HOP_LOG
 from outlast._internal.results.history.history import LogExcerpt
 
 _TIMEOUT_S: Final = 12.0
+_SAME_ENDING: Final = 40
+"""A log line is not quoted if it ends with this many characters of the error that the probe got."""
 _LASTING: Final = re.compile(
     r"(?i)no such file|not found|does not exist|permission denied|authentication failed|pg_hba|could not resolve"
     r"|not support|not a child of|forked off|already been removed|pg_rewind: (error|fatal)|cannot bind"
@@ -29,7 +31,7 @@ _LASTING: Final = re.compile(
 _SEVERE: Final = re.compile(r"(?i)\b(error|fatal|panic|critical|alert|failed|unable to|is down)\b")
 _ROUTINE: Final = re.compile(
     r"read-only transaction|database system is|administrator command|STATEMENT:|\.s\.PGSQL|^File \"|^raise "
-    r"|\.history|(?i:etcd)|MaxRetryError|Request failed to|failed in logger"
+    r"|\.history|cannot stat .*[0-9A-F]{24}|(?i:etcd)|MaxRetryError|Request failed to|failed in logger"
 )
 """Matches the errors that a sound host also logs around a failover."""
 
@@ -52,7 +54,8 @@ async def probe_hops(cluster: Cluster, since_ns: int, route: str = "") -> StuckH
     if hop is None:
         return None
     sentence = hop.sentence
-    if logged := await asyncio.to_thread(telling_error, cluster, hop.host, since_ns, hop.program):
+    logged = await asyncio.to_thread(telling_error, cluster, hop.host, since_ns, hop.program)
+    if logged and not sentence.endswith(logged[-_SAME_ENDING:]):
         sentence += f" {logged}"
     return replace(hop, sentence=redacted_log(sentence, known_secrets(cluster)))
 

@@ -70,7 +70,7 @@ class Runbook(Protocol):
         ...
 
     async def set_attached(self, nodes: Collection[str], on: bool) -> None:
-        """Attach nodes to the proxy, or detach them."""
+        """Attach nodes to the proxy, or detach nodes that have stopped streaming."""
         ...
 
 

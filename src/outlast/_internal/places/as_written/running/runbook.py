@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
 import secrets
 from collections.abc import Collection, Sequence
@@ -15,6 +16,7 @@ from outlast._internal.deployment.model.pgpool import PgpoolInstance
 from outlast._internal.deployment.services import HostService, running
 from outlast._internal.deployment.stack.first_boot import rebuild_script
 from outlast._internal.lab.interfaces import operator_log
+from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.sandbox.hosts import run_on
 
@@ -23,6 +25,8 @@ if TYPE_CHECKING:
 
 _REBUILD_S: Final = 90.0
 _PCP_S: Final = 20.0
+_POLL_S: Final = 0.5
+_CHECK_PERIOD_S: Final = 10
 _PCP_FILE: Final = "/etc/pgpool2/pcp.conf"
 _PCP_PORT: Final = 9898
 _DOWN: Final = "3"
@@ -54,6 +58,8 @@ class LabRunbook:
 
     async def set_attached(self, nodes: Collection[str], on: bool) -> None:
         pools = self._powered_pools()
+        if not on:
+            await asyncio.gather(*(self._outwait_failback(pool, nodes) for pool in pools))
         if pools and PgpoolInstance.as_run(pools[0]).is_on("use_watchdog"):
             # The watchdog tells the other instances. Avoid one that may have just booted.
             pools = [min(pools, key=lambda pool: pool.host.name in nodes)]
@@ -61,6 +67,23 @@ class LabRunbook:
             down = await self._detached_from(pool, nodes)
             changed = [node for node in nodes if (node in down) == on]
             await self._pcp(pool, "pcp_attach_node" if on else "pcp_detach_node", changed)
+
+    async def _outwait_failback(self, pool: HostService, nodes: Collection[str]) -> None:
+        """Wait until an instance knows that the nodes have stopped streaming.
+
+        Until its next check of the replication, ``auto_failback`` would attach them again. If the primary is lost
+        during that, Pgpool-II hangs, and the tour itself would have caused the outage.
+        """
+        instance = PgpoolInstance.as_run(pool)
+
+        async def streaming() -> str:
+            await asyncio.sleep(_POLL_S)
+            lines = await self._pcp(pool, "pcp_node_info", nodes)
+            return ", ".join(f"{node} streams" for node, line in lines.items() if "streaming" in line.split())
+
+        if instance.is_on("auto_failback"):
+            timeout_s = instance["sr_check_period"].number(_CHECK_PERIOD_S) + _PCP_S
+            await wait_for(streaming, timeout_s, f"Pgpool-II on {pool.host.name} to check the replication")
 
     def _powered_pools(self) -> list[HostService]:
         return [pool for pool in self._pools if self._control.lab.hosts[pool.host.name].is_on]
