@@ -21,7 +21,6 @@ from outlast._internal.assess.runner import PlanRunner
 from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.results.history.assessment import Assessment
-from outlast._internal.results.history.coverage import TOUR
 from outlast._internal.results.history.review import FileReviews
 
 SEED: Final = 1
@@ -61,13 +60,14 @@ class FirstFindingSearch(AssessmentListener):
         self._running: asyncio.Task[Assessment] | None = None
 
     async def run(self, *, in_stages: bool) -> DetectionRun:
-        """Assess. With ``in_stages``, the failures that test each host end before any other starts."""
+        """Assess. With ``in_stages``, the failures that find the most end before any other starts."""
         try:
-            failures = await self._decisive_failures()
-            first = [failure for failure in failures if _tests_hosts(failure) or not in_stages]
-            for stage in (first, [failure for failure in failures if failure not in first]):
-                if stage and self._result.verdict != "fail":
-                    await self._assess(only=tuple(failure.drill.name for failure in stage))
+            stages: dict[int, list[str]] = {}
+            for failure in await self._decisive_failures():
+                stages.setdefault(_stage(failure) if in_stages else 0, []).append(failure.drill.name)
+            for _, names in sorted(stages.items()):
+                if self._result.verdict != "fail":
+                    await self._assess(only=tuple(names))
         except (ConfigError, UnavailableError) as error:
             self._result.verdict, self._result.reason = "refused", error.message
         return self._result
@@ -122,8 +122,12 @@ class FirstFindingSearch(AssessmentListener):
             result.findings[duty_names([cell])] = sorted({cell.host, *cell.label.split()} & self._hosts)
 
 
-def _tests_hosts(failure: FailureMode) -> bool:
-    return failure.drill.name.startswith(f"{TOUR}-") or bool(failure.host)
+def _stage(failure: FailureMode) -> int:
+    """Put the takeovers first, and then the other failures that test one host."""
+    step = failure.drill.tour
+    if step and step.kind == "takeover":
+        return 0
+    return 1 if step or failure.host else 2
 
 
 def run_harm_drill(drill: Path, files: Path) -> DetectionRun:

@@ -76,8 +76,6 @@ class _TourPlan:
         steps: Sequence[FailureMode] = ()
         if name in ("switchover", "second-failover") and self._common.move != "loss":
             steps = self._takeovers
-        elif name == "rolling-reboot" and self._catalog.restarts_postgres and self._boots_every_host():
-            steps = [*self._takeovers, *self._losses.values()]
         elif len(failure.drill.timeline) > 1:
             steps = ()
         elif entry.fault == "service_stop":
@@ -85,9 +83,6 @@ class _TourPlan:
         elif name in (f"{entry.on}-power-off", "dcs-host-power-off") and entry.on in self._losses:
             steps = [self._losses[entry.on]]
         return tuple(covering.drill.name for covering in steps)
-
-    def _boots_every_host(self) -> bool:
-        return {*self._ring, *self._losses} >= {*self._nodes, *self._catalog.circumstances.other_hosts}
 
     def _all_takeovers(self) -> Iterator[FailureMode]:
         """Yield a takeover for each node. If the proxies carry out failovers, each of them leads at least one."""

@@ -148,7 +148,7 @@ class _Instances:
         proofs, carrier = self._proofs, self._carrier
         if not holders:
             reason = f"{host} did not bring up {carrier.address} when its turn came"
-            await proofs.fail_with_log(host, serves(carrier.mover), reason, since_ns)
+            await proofs.fail_with_log(host, serves(carrier.mover), reason, since_ns, program=carrier.mover)
         elif len(holders) > 1:
             proofs.fail(holders[-1], serves(carrier.mover), f"{joined(holders)} all took {carrier.address}")
         elif has_clients:

@@ -75,9 +75,11 @@ class StepProofs:
     def fail(self, host: str, duty: str, reason: str, label: str = "") -> None:
         self.record(HostDuty(host, duty, "failed", reason, label))
 
-    async def fail_with_log(self, host: str, duty: str, reason: str, since_ns: int, label: str = "") -> None:
-        """Record a failure, with the most telling error that the host has logged since ``since_ns``."""
-        error = await asyncio.to_thread(telling_error, self.cluster, host, since_ns)
+    async def fail_with_log(
+        self, host: str, duty: str, reason: str, since_ns: int, label: str = "", program: str = ""
+    ) -> None:
+        """Record a failure, with the most telling error that the host, or one program, has logged since then."""
+        error = await asyncio.to_thread(telling_error, self.cluster, host, since_ns, program)
         self.fail(host, duty, f"{reason}. {error}".rstrip(". "), label)
 
     def check_may_go_on(self) -> None:

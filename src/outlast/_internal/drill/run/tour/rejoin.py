@@ -25,7 +25,7 @@ async def prove_return(
         own_marker: A write that only the lost primary should have.
         has_clients: Whether the clients could write while the hosts were away.
     """
-    hosts, since_ns = fault.injection.targets, now_ns()
+    hosts = fault.injection.targets
     has_diverged = own_marker is not None and not await proofs.markers.is_on(primary, own_marker)
     await proofs.faults.heal(fault)
     if await _is_left_to_operator(proofs, hosts):
@@ -35,16 +35,12 @@ async def prove_return(
         await proofs.runbook.set_attached([*hosts, *proofs.detached], on=True)
         proofs.detached = ()
     proofs.moved_ns = now_ns()
-    if (
-        proofs.has_timed_out
-    ):  # another duty has failed, so these hosts are not to blame for the cluster's health
-        trouble = ""
-    else:
-        trouble = await proofs.health_trouble()
+    # If another duty has failed, these hosts are not to blame for the cluster's health.
+    trouble = "" if proofs.has_timed_out else await proofs.health_trouble()
     for duty in filter(None, rejoined):
         if trouble:
             reason = f"the cluster was not healthy after {duty.host} came back: {trouble}"
-            await proofs.fail_with_log(duty.host, REJOINS, reason, since_ns)
+            proofs.fail(duty.host, REJOINS, reason)
         else:
             proofs.record(duty)
     if proofs.has_timed_out:

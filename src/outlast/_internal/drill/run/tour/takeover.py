@@ -91,7 +91,11 @@ async def _judge_leader(proofs: StepProofs, trouble: str, since_ns: int) -> None
             reason = f"{carrier.program} on {host} led the failover"
             if trouble:
                 await proofs.fail_with_log(
-                    host, fails_over(carrier.program), f"{reason}, but {trouble}", since_ns
+                    host,
+                    fails_over(carrier.program),
+                    f"{reason}, but {trouble}",
+                    since_ns,
+                    program=carrier.program,
                 )
             else:
                 proofs.prove(host, fails_over(carrier.program), reason)
