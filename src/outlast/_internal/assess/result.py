@@ -19,7 +19,7 @@ from outlast._internal.assess.cases import (
 )
 from outlast._internal.assess.fix import FixRound, cannot_start, failing, listed, rounds_of
 from outlast._internal.assess.outcome import RunOutcome
-from outlast._internal.assess.settling import predicted_advice, predicted_cause
+from outlast._internal.assess.settling import differences_to_check, predicted_advice, predicted_cause
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.wording import joined, sentence
 from outlast._internal.results.history.assessment import (
@@ -45,6 +45,7 @@ _ENDED_BEFORE: Final = {
     "interrupted": "the assessment was interrupted",
     "stopped": "the assessment had to stop",
 }
+_SEE_DUTY: Final = "Correct what the failed duty names, and assess again."
 _CUT_SHORT: Final = "Writes did not resume unaided, but Outlast did not wait for as long as your RTO"
 _ONLY_ON_REUSED_LAB: Final = (
     "It showed only once the lab had recovered from an earlier failure; a rerun may pass."
@@ -160,8 +161,13 @@ def _no_remedy(finding: Confirmed, advice: ReportAdvice) -> str:
         attempt = finding.attempt(remedy.settings)
         if attempt.proof is Proof.FAILED:
             tried.append(f"With {settings_text(_public(remedy.settings))}: {attempt.result}.")
-    correction = predicted_advice(finding.predictions) or advice.without_remedy(finding)
-    return " ".join(filter(None, [*tried, correction])) or NO_KNOWN_SETTING
+    if correction := predicted_advice(finding.predictions):
+        return " ".join([*tried, correction])
+    has_failed_duty = any(duty.state == "failed" for duty in finding.worst.duties)
+    if has_failed_duty or finding.case.experiment.failure.repeats:
+        tried.append(differences_to_check(finding.case.review))
+    fallback = _SEE_DUTY if has_failed_duty else NO_KNOWN_SETTING
+    return " ".join(filter(None, [*tried, advice.without_remedy(finding)])) or fallback
 
 
 def _suspected(kind: FindingKind, cases: Sequence[FailureCase], seed: int) -> AssessedFinding:

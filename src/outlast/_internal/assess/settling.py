@@ -25,6 +25,8 @@ from outlast._internal.results.history.coverage import (
 from outlast._internal.results.history.review import REVIEW_KEY, SERVES, ReviewItem
 from outlast._internal.results.report.review import first_place, merged
 
+_HOST_DIFFERS: Final = "host-differs"
+_DIFFERENCES_SHOWN: Final = 3
 _PREDICTED: Final = frozenset({*DOWNTIME_KINDS, FindingKind.NO_REJOIN})
 
 
@@ -59,7 +61,9 @@ def _tests(experiment: Experiment, item: ReviewItem) -> bool:
 def _explains(item: ReviewItem, cell: HostDuty) -> bool:
     # A takeover also fails if no proxy leads to the new primary.
     duties = (SERVES, TAKES_OVER) if item.duty == SERVES else item.duty
-    is_there = not item.hosts or cell.host in (*item.hosts, WHOLE_CLUSTER)
+    # A node's duty also depends on the old or new primary, which the label names.
+    involved = {cell.host, *(cell.label.split() if item.duty != SERVES else ())}
+    is_there = not item.hosts or not involved.isdisjoint((*item.hosts, WHOLE_CLUSTER))
     return item.settled_by == TOUR and cell.duty.endswith(duties) and is_there
 
 
@@ -74,6 +78,12 @@ def predicted_cause(items: Sequence[ReviewItem]) -> str:
 def predicted_advice(items: Sequence[ReviewItem]) -> str:
     """Return the corrections of confirmed items, in words."""
     return " ".join(dict.fromkeys(sentence(item.correction) for item in items))
+
+
+def differences_to_check(review: Sequence[ReviewItem]) -> str:
+    """Return advice that points to where one host departs from all the others, or "" if none does."""
+    differing = [item for item in review if item.rule == _HOST_DIFFERS][:_DIFFERENCES_SHOWN]
+    return f"Check where the hosts differ. {predicted_cause(differing)}" if differing else ""
 
 
 def corrections_of(items: Sequence[ReviewItem]) -> list[Remedy]:

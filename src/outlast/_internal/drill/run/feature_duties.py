@@ -10,6 +10,7 @@ from typing import Final, cast
 
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.wording import joined
 from outlast._internal.drill.run.entry_downtime import EntryDowntimes
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.features import ShowsFeatures
@@ -127,7 +128,8 @@ class FeatureDuties:
         async for _since_ns in step.attempts(wait_s):
             state = await self._downtimes.recorded(entry.route, entry.probe)
             if state.level:
-                duty = replace(_duty(state, state.detail), state="proved")
+                label = f"but needs {joined(sorted(set(entry.hosts)))}" if entry.hosts else ""
+                duty = replace(_duty(state, state.detail), state="proved", label=label)
                 break
         else:
             duty = self._failure(replace(state, node=await entry.culprit()), step.when)

@@ -52,6 +52,10 @@ class FeaturedServers(ProbedServers):
         """Return whether the user's files make any node archive its WAL."""
         return False
 
+    async def _archive_trouble(self, primary: PrimarySession) -> str:
+        """Return why the WAL that the primary has archived is of no use to the other nodes, or ""."""
+        return ""
+
     async def managed_slots(self) -> Collection[str]:
         """Return the logical slots that the manager maintains, after giving it time to copy them to the standbys."""
         return ()
@@ -61,9 +65,10 @@ class FeaturedServers(ProbedServers):
         managed = await self.managed_slots()
         ports = [name for name, entry in self.client_entries().items() if entry.kind is FeatureKind.READ_PORT]
         async with self._primary_session() as primary:
+            archive = await archiving.before_faults(primary, is_expected=self._is_archive_named())
             states = [
                 await replication.synchronous_if_configured(primary),
-                await archiving.before_faults(primary, is_expected=self._is_archive_named()),
+                await self._checked_archive(archive, primary) if archive else None,
                 *await replication.slots(primary, managed, self._named_slots()),
             ]
         for port in await self.first_entry_states(ports):
@@ -94,10 +99,16 @@ class FeaturedServers(ProbedServers):
         if old.kind is FeatureKind.SYNCHRONOUS:
             return await replication.synchronous(primary)
         if old.kind is FeatureKind.ARCHIVING:
-            return await archiving.after_recovery(primary, since_ns, old.node)
+            archive = await archiving.after_recovery(primary, since_ns, old.node)
+            return await self._checked_archive(archive, primary)
         if old.kind in SLOT_KINDS:
             return await replication.slot_again(primary, old)
         return await entries.after_recovery(old, self.client_entries().get(old.name), primary)
+
+    async def _checked_archive(self, state: FeatureState, primary: PrimarySession) -> FeatureState:
+        if state.level and (trouble := await self._archive_trouble(primary)):
+            return replace(state, level=0, detail=trouble)
+        return state
 
     @contextlib.asynccontextmanager
     async def _primary_session(self) -> AsyncIterator[PrimarySession]:

@@ -342,6 +342,19 @@ rules:
         raises: [ttl, retry_timeout]
         risk: &slower-failover A real failure then causes a longer outage.
 
+  - id: failsafe-call-refused
+    explains: [outage, failover]
+    cause: >-
+      {node} lost its connection to the DCS and demoted itself despite failsafe_mode, because {member} refused its
+      failsafe request: {answer}.
+    when:
+      - {log: patroni, node: subject, match: 'Got response from (?P<member>\S+) \S+/failsafe: (?!Accepted)(?P<answer>.+)'}
+      - *demotion
+    quote: *dcs-error
+    remedy:
+      - text: Let each node's REST API accept the other nodes. Check its allowlist, password and client certificates.
+        risk: A host that may call the REST API can also restart the node.
+
   - id: demoted-on-dcs-loss
     explains: [outage]
     cause: '{node} could not renew its leader key in the DCS and demoted itself; {outcome}.'

@@ -42,6 +42,26 @@ async def make_leader(proofs: StepProofs, carrier: WriteCarrier, host: str) -> N
         await _Instances(proofs, carrier, primary).elect(host)
 
 
+async def restart_lone_proxies(proofs: StepProofs) -> None:
+    """After a failover, prove that a proxy without a spare still finds the new primary when it starts again."""
+    spec, faults, primary = proofs.cluster.spec, proofs.faults, await proofs.primary()
+    members = {member.name for member in (*spec.nodes, *spec.dcs)}
+    for carrier in proofs.step.carriers:
+        if carrier.is_local or len(carrier.hosts) != 1 or proofs.step.is_cautious:
+            continue
+        (host,), since_ns = carrier.hosts, now_ns()
+        if host in members:
+            stop = await faults.start("service_stop", [host], process=carrier.program)
+        else:
+            stop = await faults.start("host_shutdown", [host])
+        await faults.heal(stop)
+        if await proofs.downtime_s(now_ns()) is None:
+            reason = f"the clients could not write after {carrier.program} on {host} was restarted"
+            await proofs.blame_path(host, serves(carrier.program), reason, primary)
+            raise StepEndedError("the clients cannot write")
+        faults.note_pause(stop, since_ns, now_ns())  # other failures measure this downtime
+
+
 class _Instances:
     """The instances of one program, under one primary."""
 

@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.errors import StalledError
-from outlast._internal.drill.run.tour.handover import make_leader
+from outlast._internal.drill.run.tour.handover import make_leader, restart_lone_proxies
 from outlast._internal.drill.run.tour.proofs import StepEndedError, StepProofs
 from outlast._internal.drill.run.tour.rejoin import BY_OPERATOR, prove_return
 from outlast._internal.drill.run.tour.steering import LostPrimary, lose_primary, make_synchronous, settle
@@ -32,6 +32,7 @@ async def prove_takeover(proofs: StepProofs) -> None:
         if carrier.needs_majority and proofs.step.leader:
             await make_leader(proofs, carrier, proofs.step.leader)
     lost = await _fail_over(proofs, await proofs.primary(), successor)
+    await restart_lone_proxies(proofs)
     elected = await proofs.primary()
     if elected == successor or lost.is_decided:
         return

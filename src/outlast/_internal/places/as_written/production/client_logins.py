@@ -155,10 +155,6 @@ class ClientLogins:
             return replace(entry, obstacle=f"your servers have no role {user}")
         if database != self._spec.database and lacks_database(self._stack, database):
             return replace(entry, obstacle=f"your servers have no database {database}")
-        if user != self._spec.user and lacks_role(self._stack, user):
-            return replace(entry, obstacle=f"your servers have no role {user}")
-        if database != self._spec.database and lacks_database(self._stack, database):
-            return replace(entry, obstacle=f"your servers have no database {database}")
         is_listed = any(user in secrets for secrets in self._secrets.values())
         usable = [rule for rule in rules if rule.method in PASSWORD_METHODS]
         if rules and not usable:
@@ -206,27 +202,29 @@ class ClientLogins:
         is_server = any(facts_of(self._spec)["hosts"][node]["port"] == line.port for node in nodes)
         if is_server and self._is_pinned(line, nodes):
             return replace(entry, writes=False, hosts=nodes)
+        if is_server and len(self._pools) == 1:
+            entry = replace(entry, suspects=entry.suspects or list(self._pools))
         for offer in haproxy_ports(stack):
             if offer.port == line.port and not is_server:
-                own = {
-                    "kind": entry.kind,
-                    "subject": entry.subject,
-                    "options": entry.options,
-                    "suspects": entry.suspects,
-                }
-                return replace(offer.purpose, is_open=False, **own)  # type: ignore[arg-type]
+                return replace(
+                    offer.purpose,
+                    kind=entry.kind,
+                    subject=entry.subject,
+                    options=entry.options,
+                    suspects=entry.suspects,
+                    is_open=False,
+                )
         return replace(entry, writes=not line.is_named_for_reads)
 
     def _is_pinned(self, line: PooledDatabase, nodes: Sequence[str]) -> bool:
         """Return whether an alias names its nodes on purpose, and not because one of them is the primary today."""
         if len({other.host for other in self._lines if other.name == line.name}) == len(self._pools) > 1:
             return False  # each pooler names its own node
-        is_named_so = line.is_named_for_reads or nodes[0] in line.name
         stem = line.name.rstrip("0123456789")
         is_numbered = stem != line.name and any(
             other.name.rstrip("0123456789") == stem and other.host != line.host for other in self._lines
         )
-        return is_named_so or is_numbered or nodes != [self._spec.primary().name]
+        return nodes[0] in line.name or is_numbered or nodes != [self._spec.primary().name]
 
     def _usual_line(self, alias: str) -> PooledDatabase | None:
         """Return the definition that most poolers have for an alias."""

@@ -1,4 +1,4 @@
-"""Reports an archive_command that keeps failing in a lab, with the error that the command printed."""
+"""Reports an archive_command that keeps failing in a lab, or whose files do not reach the shared archive."""
 
 from __future__ import annotations
 
@@ -12,6 +12,10 @@ from outlast._internal.base.secrets import redacted_log
 from outlast._internal.deployment.facts.archiver import STALLED_FILE
 from outlast._internal.drill.run.node_logs import end_of
 from outlast._internal.lab.clusters.early_exit import excerpt
+from outlast._internal.lab.hosts.base import Host
+from outlast._internal.places.as_written.sandbox.hosts import run_on
+from outlast._internal.places.as_written.sandbox.shares import MOUNTED
+from outlast._internal.postgres.features.primary import PrimarySession
 
 WORKING: Final = "working"
 FAILING: Final = "failing"
@@ -27,6 +31,18 @@ Three failures count as failing, because the archiver tries three times before i
 _FAILED: Final = re.compile(r"archive command (failed|was terminated).*")
 _OF_POSTGRESQL: Final = re.compile(r"\b(LOG|WARNING|ERROR|FATAL|DETAIL|HINT|STATEMENT|CONTEXT):  | INFO: ")
 _LINES_BEFORE: Final = 12
+_LAST_TIMELINE: Final = "SELECT left(last_archived_wal, 8) FROM pg_stat_archiver"
+
+
+async def shared_archive_trouble(host: Host, primary: PrimarySession) -> str:
+    """Return a problem if the hosts share an archive that lacks the timeline that the primary has archived, or ""."""
+    ((timeline,),) = await primary.rows(_LAST_TIMELINE)
+    found = await run_on(
+        host, "find", MOUNTED, "-type", "f", "-name", f"{timeline or ''}*", "-print", "-quit"
+    )
+    if found.code or found.stdout:  # find fails if the hosts share no directory
+        return ""
+    return f"archive_command succeeds on {primary.name}, but its WAL does not reach the archive that the nodes read"
 
 
 def failure_of(node: str, logs: Mapping[str, Path], secrets: Iterable[str]) -> LabDifference:

@@ -42,6 +42,7 @@ from outlast._internal.places.as_written.running.runbook import LabRunbook
 from outlast._internal.places.as_written.running.server_review import server_review_notes
 from outlast._internal.places.as_written.sandbox import hosts
 from outlast._internal.places.as_written.section import ROUTE
+from outlast._internal.postgres.features.primary import PrimarySession
 from outlast._internal.postgres.features.servers import FeaturedServers
 from outlast._internal.postgres.hops.walk import find_stuck_hop
 from outlast._internal.postgres.servers import views
@@ -292,6 +293,9 @@ class StackCluster(HostControl, FeaturedServers):
 
     def _is_archive_named(self) -> bool:
         return self.named_features.archives
+
+    async def _archive_trouble(self, primary: PrimarySession) -> str:
+        return await archiver.shared_archive_trouble(self.lab.hosts[primary.name], primary)
 
     async def managed_slots(self) -> Collection[str]:
         """Wait until Patroni has copied its logical slots to the standbys, and return the slots' names.
