@@ -16,10 +16,11 @@ from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.deployment.formats.units import enabled_units
 from outlast._internal.deployment.hosts import FIRST_BOOT, Stack
 from outlast._internal.deployment.loose.saving import read_saved_differences, save
-from outlast._internal.deployment.services import running
+from outlast._internal.deployment.services import running, with_units
 from outlast._internal.deployment.stack.clusters import find_clusters, place
 from outlast._internal.deployment.stack.directory import read_directory
 from outlast._internal.deployment.stack.facts import host_facts, logins
+from outlast._internal.deployment.stack.first_boot import rebuild_script
 from outlast._internal.deployment.stack.passwords import RANDOM_PASSWORD, fill_passwords
 from outlast._internal.frontends.cli.tools.imports import import_
 from outlast._internal.places.as_written.differences.gaps import note_gaps
@@ -226,6 +227,12 @@ def test_each_lab_gets_its_own_password_also_from_saved_hosts(tmp_path: Path) ->
         passwords.add(logins(stack)["superuser"][1])
         assert describe(paths) == before
     assert len(passwords) == 5
+
+
+def test_a_rebuild_takes_a_generated_password_from_the_hosts_pgpass(tmp_path: Path) -> None:
+    stack = placed(tmp_path, {"pgpool.conf": "backend_hostname0 = 'a'\nbackend_hostname1 = 'b'\n"})
+    assert f":repl:{RANDOM_PASSWORD}" in stack.hosts[0].text("/var/lib/postgresql/.pgpass")
+    assert "PGPASSWORD= pg_basebackup" in rebuild_script(with_units(stack), "a", "b")
 
 
 def test_supplied_rules_ask_for_the_password_that_pgpool_has(tmp_path: Path) -> None:

@@ -6,7 +6,8 @@ from sound_clusters import write_cluster
 from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.outcome import Occurrence, RunOutcome
 from outlast._internal.assess.settling import corrections_of, settled_review
-from outlast._internal.places.as_written.reading.reader import describe
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.places.as_written.reading.reader import describe, stack_of
 from outlast._internal.places.as_written.system import AsWrittenSystem
 from outlast._internal.results.history.assessment import FindingKind
 from outlast._internal.results.history.coverage import REJOINS, HostDuty, serves
@@ -46,6 +47,13 @@ def test_one_of_two_like_hosts_becomes_the_primary_for_a_script_that_differs(tmp
     assert {failure.host for failure in found.values()} == {"db2"}
     drill = found["manager-hang-on-db2"].drill
     assert (drill.tour.primary, drill.timeline[0].fault) == ("db2", "process_pause")
+
+
+@pytest.mark.parametrize(("path", "follows"), [("/health", False), ("/", True)])
+def test_an_address_follows_the_primary_only_if_its_check_asks_for_the_role(tmp_path, path, follows):
+    check = f'script "/usr/bin/curl -f localhost:8008{path} && '
+    spec = cluster(tmp_path, "*/**/keepalived.conf", 'script "', check)
+    assert {peer.follows_primary for peer in Deployment.of(stack_of(spec)).vrrp_peers} == {follows}
 
 
 def test_a_repeat_outlives_the_fix_that_makes_the_hosts_alike(wrong_port):

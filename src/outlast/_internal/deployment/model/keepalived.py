@@ -36,7 +36,7 @@ PASSWORD_LENGTH: Final = 8
 _NUMBER: Final = re.compile(r"[-+]?([0-9]{1,9}(\.[0-9]*)?|\.[0-9]+)")
 _SYSTEM_DIRECTORIES: Final = ("", "/bin", "/sbin", "/usr/bin", "/usr/sbin")
 _ASKS_FOR_ROLE: Final = re.compile(
-    r"/(primary|master|leader|read-write)\b|:8008|is_in_recovery|patronictl|repmgr "
+    r"/(primary|master|leader|read-write)\b|:8008(?!/\w)|is_in_recovery|patronictl|repmgr "
 )
 _NOTIFY: Final = re.compile("notify(_(master|backup|fault|stop|deleted|master_rx_lower_pri))?")
 

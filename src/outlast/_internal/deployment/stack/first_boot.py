@@ -27,7 +27,7 @@ from outlast._internal.deployment.stack.facts import (
     postgres_home,
     statements,
 )
-from outlast._internal.deployment.stack.passwords import password_of, pgpool_logins
+from outlast._internal.deployment.stack.passwords import RANDOM_PASSWORD, password_of, pgpool_logins
 
 _HEAD: Final = """\
 #!/bin/bash
@@ -110,7 +110,8 @@ def supply_first_boots(stack: Stack) -> None:
 def rebuild_script(stack: Stack, node: str, primary: str) -> str:
     """Return the script that makes a stopped server a standby again, from a new copy of the primary's data."""
     servers = {service.host.name: _NewServer(service.host) for service in running(stack, "postgres")}
-    return "\n".join(servers[node].rebuild(stack, servers[primary]))
+    # Only the lab's hosts know a generated password. An empty one makes libpq read their .pgpass.
+    return "\n".join(servers[node].rebuild(stack, servers[primary])).replace(RANDOM_PASSWORD, "")
 
 
 class _NewServer:

@@ -112,7 +112,8 @@ class LabRunbook:
         entry = f"{self._user}:{hashlib.md5(self._password.encode(), usedforsecurity=False).hexdigest()}"
         lines = ["export PCPPASSFILE=/tmp/outlast.pcppass", "umask 077", "mkdir -p /etc/pgpool2"]
         lines.append(f"echo '*:*:{self._user}:{self._password}' > $PCPPASSFILE")
-        for path in map(quote, {_PCP_FILE, *pool.host.matching("/etc/*pcp.conf")}):
+        writable = [path for path in pool.host.matching("*pcp.conf") if not path.startswith("/usr/")]
+        for path in map(quote, {_PCP_FILE, *writable}):
             lines.append(f"grep -qs ^{self._user}: {path} || printf '\\n{entry}\\n' >> {path}")
         # The default directory of the socket depends on the build.
         lines.append(f"socket=$(grep -om1 '/.*PGSQL.{port}$' /proc/net/unix) || socket=/tmp/")

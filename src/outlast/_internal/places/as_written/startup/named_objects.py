@@ -63,6 +63,6 @@ async def _add_slots(cluster: StackCluster, primary: str) -> None:
         ) as connection:
             with contextlib.suppress(errors.DuplicateObject, *_REFUSED_BY_SETTINGS):
                 await connection.execute(_LOGICAL if slot.database else _PHYSICAL, [slot.name])
-    if slots:
+    if slots and cluster.facts["manager"] == "patroni":
         # Patroni may drop an unknown slot in its next cycle. That must not seem to be the effect of a fault.
         await asyncio.sleep(Deployment.of(stack_of(cluster.spec)).patroni.dynamic.timing["loop_wait"] + 1)
