@@ -9,7 +9,7 @@ from scripted_labs import Happening, proved_duties, report_of
 from outlast._internal.assess.experiment import experiment_of
 from outlast._internal.assess.outcome import outcome_of
 from outlast._internal.assess.selection import FailureSelection
-from outlast._internal.assess.tour_outcome import needs_detour, with_duties
+from outlast._internal.assess.tour_outcome import needs_detour, with_detour, with_duties
 from outlast._internal.base.config import load_cluster
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.history.assessment import FindingKind
@@ -64,6 +64,12 @@ def test_a_failure_before_the_takeover_is_a_finding_and_calls_for_a_detour(step)
     outcome = outcome_with(step, [HostDuty("a", "follows", "failed", "a did not follow b")])
     assert outcome.found[FindingKind.NO_REJOIN].summary == "a did not follow b"
     assert needs_detour(outcome, step)
+
+
+def test_a_detour_that_ends_without_a_primary_is_not_hidden_by_the_first_try(step):
+    first = outcome_with(step, [HostDuty("a", "haproxy serves", "failed", "no route")])
+    both = with_detour(first, replace(first, gap="no final read", has_primary=False))
+    assert (both.gap, both.has_primary) == ("no final read", False)
 
 
 @pytest.mark.parametrize(("busy", "states"), [(False, ["failed"]), (True, [])])

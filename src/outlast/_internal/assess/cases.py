@@ -454,6 +454,9 @@ class Confirmed:
             return outcome.gap or "this finding is masked by another one"
         if self.kind is FindingKind.SLOW_RECOVERY and outcome.gap:
             return outcome.gap
+        unreached = {duty.duty for duty in self.worst.duties} - {duty.duty for duty in outcome.duties}
+        if unreached and (outcome.gap or outcome.has_failed_duty):
+            return f'the step ended before it tested "{min(unreached)}"'
         is_slower = experiment.model_s > self.case.experiment.model_s
         if is_slower and self.kind in DATA_KINDS and self.worst.failed_over and not outcome.failed_over:
             return "with the longer timeouts, the fault ended before a failover"

@@ -8,7 +8,7 @@ from dataclasses import replace
 from outlast._internal.assess.cases import FailureCase
 from outlast._internal.assess.fix import failing
 from outlast._internal.assess.plan import RunnablePlan
-from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty, combined
+from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty, combined, risks_only_downtime
 
 
 def coverage_of(plan: RunnablePlan, cases: Sequence[FailureCase]) -> tuple[HostDuty, ...]:
@@ -21,11 +21,14 @@ def coverage_of(plan: RunnablePlan, cases: Sequence[FailureCase]) -> tuple[HostD
             replace(duty, reason=left.reason, is_testable=left.shortens_list) for duty in left.failure.duties
         ]
     seen = {duty.duty for duty in duties}
+    steps = [case for case in cases if case.experiment.failure.duties]
+    is_excused = bool(steps) and all(map(_excuses_probes, steps))
     for duty in plan.feature_duties:
         if duty.duty not in seen and not plan.place.has_labs:
             duties.append(replace(duty, reason="only a lab probes this separately", is_testable=False))
         elif duty.duty not in seen:
-            duties.append(replace(duty, reason=duty.reason or "no step of the tour has probed it"))
+            reason = duty.reason or "no step of the tour has probed it"
+            duties.append(replace(duty, reason=reason, is_accepted=is_excused))
     # A port or a slot belongs to the whole cluster, until a host is blamed for its failure.
     blamed = {duty.duty for duty in duties if duty.state == "failed"}
     return tuple(
@@ -35,11 +38,11 @@ def coverage_of(plan: RunnablePlan, cases: Sequence[FailureCase]) -> tuple[HostD
     )
 
 
-def open_duties(coverage: Sequence[HostDuty]) -> list[HostDuty]:
-    """Return the duties that the plan could test and did not. They prevent a pass."""
-    return [
-        duty for duty in coverage if duty.state == "untested" and duty.is_testable and not duty.is_accepted
-    ]
+def _excuses_probes(step: FailureCase) -> bool:
+    """Return whether a step need not reach the ports and slots, because the user accepts its failure."""
+    # With --only, the steps that were left out could probe them, and there is no pass anyway.
+    is_accepted = step.is_accepted_by_name or (step.is_downtime_accepted and bool(step.selection.only))
+    return is_accepted and any(run.has_failed_duty for run in step.first.outcomes)
 
 
 def _duties_of(case: FailureCase) -> Iterator[HostDuty]:
@@ -50,9 +53,11 @@ def _duties_of(case: FailureCase) -> Iterator[HostDuty]:
     ]
     for duty in decided:
         yield replace(duty, is_accepted=is_tolerated and duty.state == "failed")
-    reason = "its step has not run"
-    if runs:
-        reason = runs[-1].gap or "its step ended at an earlier failure"
+    has_failed = any(duty.state == "failed" for duty in decided)
+    reason = "its step ended at an earlier failure" if runs else "its step has not run"
+    if runs and not has_failed:
+        reason = runs[-1].gap or reason
     for duty in case.experiment.failure.duties:
         if not any((duty.host, duty.duty) == (other.host, other.duty) for other in decided):
-            yield replace(duty, reason=reason, is_accepted=is_tolerated and case.is_accepted_by_name)
+            is_excused = case.is_accepted_by_name or (has_failed and risks_only_downtime(duty.duty))
+            yield replace(duty, reason=reason, is_accepted=is_tolerated and is_excused)

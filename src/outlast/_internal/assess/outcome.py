@@ -136,6 +136,10 @@ class RunOutcome:
         """Whether the run shows or rules out at least one kind of finding."""
         return self.open_kinds != frozenset(FindingKind)
 
+    @property
+    def has_failed_duty(self) -> bool:
+        return any(duty.state == "failed" for duty in self.duties)
+
 
 def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: FindingKind | None) -> RunOutcome:
     """Interpret the result of a run.

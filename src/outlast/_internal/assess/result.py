@@ -163,10 +163,9 @@ def _no_remedy(finding: Confirmed, advice: ReportAdvice) -> str:
             tried.append(f"With {settings_text(_public(remedy.settings))}: {attempt.result}.")
     if correction := predicted_advice(finding.predictions):
         return " ".join([*tried, correction])
-    has_failed_duty = any(duty.state == "failed" for duty in finding.worst.duties)
-    if has_failed_duty or finding.case.experiment.failure.repeats:
+    if finding.worst.has_failed_duty or finding.case.experiment.failure.repeats:
         tried.append(differences_to_check(finding.case.review))
-    fallback = _SEE_DUTY if has_failed_duty else NO_KNOWN_SETTING
+    fallback = _SEE_DUTY if finding.worst.has_failed_duty else NO_KNOWN_SETTING
     return " ".join(filter(None, [*tried, advice.without_remedy(finding)])) or fallback
 
 

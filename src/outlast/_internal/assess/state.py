@@ -38,6 +38,7 @@ from outlast._internal.results.history.assessment import (
     TriedRemedy,
     UntestedItem,
 )
+from outlast._internal.results.history.coverage import open_duties
 from outlast._internal.results.history.review import REVIEW_KEY
 from outlast._internal.results.report.versions import merged_versions, unobserved_in
 
@@ -172,11 +173,15 @@ class AssessmentState:
     def _recommendation(self, fixed: Sequence[FailureCase]) -> TriedRemedy | None:
         """Return the recommended change of settings, or None.
 
-        The change is marked as unverified if the configuration review still finds an error with the change applied.
+        The change is marked as unverified if it leaves a duty of a step untested, or an error in the review.
         """
         remedy = result.recommendation_of(self.cases)
         if remedy is None or not remedy.verified:
             return remedy
+        if steps := [duty.step for duty in open_duties(coverage_of(self.plan, fixed)) if duty.step]:
+            return replace(
+                remedy, verified=False, result=f"With this change, {steps[0]} left a duty untested"
+            )
         review = self.plan.place.review(fixed[0].experiment.spec)
         if review is None:
             review = self.plan.review

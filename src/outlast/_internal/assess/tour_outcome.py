@@ -56,8 +56,7 @@ def undecided(outcome: RunOutcome, experiment: Experiment) -> list[HostDuty]:
 
 def needs_detour(outcome: RunOutcome, experiment: Experiment) -> bool:
     """Return whether another host's failure kept a takeover from being tried."""
-    has_failed = any(duty.state == "failed" for duty in outcome.duties)
-    return has_failed and any(duty.duty == TAKES_OVER for duty in undecided(outcome, experiment))
+    return outcome.has_failed_duty and any(duty.duty == TAKES_OVER for duty in undecided(outcome, experiment))
 
 
 def with_detour(outcome: RunOutcome, detour: RunOutcome) -> RunOutcome:
@@ -67,8 +66,15 @@ def with_detour(outcome: RunOutcome, detour: RunOutcome) -> RunOutcome:
         summaries = dict.fromkeys([outcome.found[kind].summary, detour.found[kind].summary])
         found[kind] = replace(found[kind], summary="; ".join(summaries))
     worse = max(outcome, detour, key=lambda run: (run.acked_lost or 0, run.two_writers_s or 0))
-    duties = (*outcome.duties, *detour.duties)
-    return replace(worse, found=found, duties=duties, open_kinds=worse.open_kinds - found.keys())
+    return replace(
+        worse,
+        found=found,
+        duties=(*outcome.duties, *detour.duties),
+        open_kinds=worse.open_kinds - found.keys(),
+        gap=outcome.gap or detour.gap,
+        has_other_failure=outcome.has_other_failure or detour.has_other_failure,
+        has_primary=outcome.has_primary and detour.has_primary,
+    )
 
 
 def _kind(duty: HostDuty, outcome: RunOutcome) -> FindingKind:

@@ -9,7 +9,7 @@ from typing import Literal
 from outlast._internal.assess.cases import (
     FailureCase,
 )
-from outlast._internal.assess.coverage import coverage_of, open_duties
+from outlast._internal.assess.coverage import coverage_of
 from outlast._internal.assess.fix import failing, listed
 from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.result import differences_of, server_review_of
@@ -21,6 +21,7 @@ from outlast._internal.base.lab_differences import (
 )
 from outlast._internal.base.wording import joined, plural
 from outlast._internal.postgres.endpoint import endpoint_of
+from outlast._internal.results.history.coverage import open_duties
 from outlast._internal.results.report.review import counted
 
 VerdictValue = Literal["pass", "fail", "unknown"]

@@ -73,6 +73,13 @@ def test_each_report_counts_the_duties_and_gives_a_shared_reason_once():
         assert report.count("refuses replication") == 1 and "no LDAP server" in report
 
 
+def test_a_finding_names_its_duties_and_does_not_repeat_their_reason_as_its_cause():
+    finding = replace(TOURED.findings[0], cause="It lagged. db2 refuses replication.")
+    summary = printed(print_assessment_summary, replace(TOURED, findings=(finding,)), "last")
+    assert '"follows" on db1 and "follows" on db3 failed' in summary
+    assert "It lagged." in summary and summary.count("refuses replication") == 1
+
+
 def test_junit_fails_only_the_failed_duties_that_are_not_accepted():
     cases = ElementTree.fromstring(junit(TOURED)).findall(".//testcase[@classname='outlast.assess.duties']")
     failed = [case.get("name") for case in cases if case.find("failure") is not None]

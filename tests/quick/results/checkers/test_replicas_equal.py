@@ -42,6 +42,11 @@ def test_a_node_that_was_seen_in_the_run_and_is_not_compared_is_missing() -> Non
     assert ReplicasEqual().check(taken_out, 0).verdict is Verdict.PASS
 
 
+def test_an_old_primary_that_was_never_demoted_is_reported_as_a_second_primary() -> None:
+    story = Story(steady(0, 1), observations=[seen(0, "n4", "primary", 1), seen(1, "n1", "primary", 2)])
+    assert ReplicasEqual().check(story.history(), 0).summary == "n4 was last seen running as a second primary"
+
+
 def test_a_primary_that_is_not_compared_is_missing() -> None:
     finding = ReplicasEqual().check(Story(steady(0, 1), contents=(content("n2"), content("n3"))).history(), 0)
     assert (finding.verdict, finding.anomalies) == (Verdict.FAIL, {"missing": 1})

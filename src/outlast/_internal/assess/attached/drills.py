@@ -102,9 +102,8 @@ def harshness(failure: FailureMode) -> tuple[bool, bool, bool, bool, bool, float
     fails to boot.
     """
     drill = failure.drill
-    if (
-        drill.tour
-    ):  # equal keys keep the planned order, in which each takeover starts where the last one ended
+    if drill.tour:
+        # Equal keys keep the planned order, in which each takeover starts where the last one ended.
         return False, False, drill.tour.kind == "takeover", True, True, math.inf
     faults = [entry for entry in drill.timeline if entry.fault]
     is_pinned = any(load.clients.pinned for load in drill.workloads())

@@ -18,6 +18,7 @@ from outlast._internal.results.history.assessment import (
     TestedFailure,
     accepted_names,
 )
+from outlast._internal.results.history.coverage import TOUR, is_tour_step, open_duties, risks_only_downtime
 
 ACCEPT_WAITS: Final = "To accept the waits, but no data loss or split brain, add"
 _NAMES_CHARS_MAX: Final = 90
@@ -98,15 +99,35 @@ def notes_besides_waits(assessment: Assessment) -> Iterator[str]:
     passed = [name for name in accepted if name in tested and _has_passed(tested[name])]
     if passed:
         yield f"You accept {listed(passed)}, which passed in this assessment."
-    if untested := [name for name in accepted if name not in tested]:
+    known = {*tested, TOUR} if any(map(is_tour_step, tested)) else set(tested)
+    if untested := [name for name in accepted if name not in known]:
         yield f"You accept {listed(untested)}, which this assessment did not test."
     waits = accepted_names(intended_waits(assessment))
     failed = [failure for name, failure in tested.items() if failure.fails_with and name not in waits]
     # A user who accepts only a failure's downtime has already decided against accepting the rest.
     undecided = [failure for failure in failed if not failure.downtime_accepted]
-    slow = [failure for failure in undecided if DOWNTIME_KINDS.issuperset(failure.fails_with)]
+    unchecked = _left_unchecked(assessment)
+    slow = [
+        failure
+        for failure in undecided
+        if DOWNTIME_KINDS.issuperset(failure.fails_with) and failure not in unchecked
+    ]
+    if names := [
+        failure.name for failure in unchecked if failure.downtime_accepted or failure.remaining_risk
+    ]:
+        yield (
+            f"The data or a duty was left unchecked in {listed(names)}, which prevents a pass. To accept that too, "
+            f"and any data loss, use --accept without {DOWNTIME_SUFFIX}."
+        )
     yield from _offer_downtime([failure.name + DOWNTIME_SUFFIX for failure in slow])
     yield from _offer_exclusion([failure.name for failure in undecided if failure not in slow])
+
+
+def _left_unchecked(assessment: Assessment) -> list[TestedFailure]:
+    """Return the steps of the tour that cannot pass even if their downtime is accepted."""
+    cut_short = {cell.step for cell in open_duties(assessment.coverage) if not risks_only_downtime(cell.duty)}
+    steps = [failure for failure in assessment.tested if is_tour_step(failure.name) and not failure.accepted]
+    return [step for step in steps if step.meets_rpo is None or step.name in cut_short]
 
 
 def _offer_downtime(values: list[str]) -> Iterator[str]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from rich.console import Console
 
+from outlast._internal.assess.report.duties import what_failed
 from outlast._internal.assess.report.findings import by_severity, fails
 from outlast._internal.assess.report.labels import verdict_label
 from outlast._internal.assess.report.summary import answer, early_end
@@ -58,7 +59,7 @@ def _early_text(assessment: Assessment) -> str:
         return f"{answer(assessment)} What still runs cannot change this; Ctrl-C skips it."
     failing = [finding for finding in by_severity(assessment.findings) if fails(finding)]
     if failing:
-        reason = f"{sentence(failing[0].failure)} {sentence(failing[0].summary)}"
+        reason = f"{sentence(what_failed(failing[0], assessment.coverage))} {sentence(failing[0].summary)}"
     else:
         first = next((item.summary for item in assessment.review if item.severity == "error"), "")
         reason = f"The review found {counted(assessment.review, 'error')}: {sentence(first)}"

@@ -8,6 +8,7 @@ from typing import Final
 
 from rich.console import Console
 
+from outlast._internal.assess.report.duties import what_failed, without_duty_sentences
 from outlast._internal.assess.report.duty_table import add_duty_table, duty_items
 from outlast._internal.assess.report.exceptions import (
     ACCEPT_WAITS,
@@ -28,7 +29,7 @@ from outlast._internal.assess.report.summary_table import add_summary_table
 from outlast._internal.assess.report.with_fix import change_text
 from outlast._internal.assess.report.wording import count, listed, sentence
 from outlast._internal.base.lab_differences import FAILING_ARCHIVER, described
-from outlast._internal.results.history.assessment import Assessment
+from outlast._internal.results.history.assessment import Assessment, FindingKind
 from outlast._internal.results.report.lines import WIDTH_MAX, Lines, Span, wrap
 from outlast._internal.results.report.review import first_place, merged
 
@@ -149,14 +150,18 @@ class SummaryScreen:
             and not entry.finding.remaining_risk
             and not is_simulated(entry.finding, self._assessment)
         ]
-        items = []
+        items, coverage = [], self._assessment.coverage
         first_with: dict[str, int] = {}
         for entry in entries:
-            text = _cause_and_fix(entry)
-            if entry.finding.cause and first_with.setdefault(text, entry.number) != entry.number:
+            finding = entry.finding
+            # The table has no column that shows which node did not rejoin, or its state.
+            state = finding.summary if finding.kind is FindingKind.NO_REJOIN else ""
+            cause = without_duty_sentences(finding.cause or state, coverage)
+            text = _cause_and_fix(entry, cause)
+            if cause and first_with.setdefault(text, entry.number) != entry.number:
                 text = f"See {first_with[text]}, which has the same cause."
             lead = f"{entry.number}. ", "bold red" if entry.fails else "bold yellow"
-            items.append((lead, f"{_finding_title(entry)} {text}".rstrip()))
+            items.append((lead, f"{_finding_title(entry, what_failed(finding, coverage))} {text}".rstrip()))
         self._section("Confirmed findings", items)
         if items:
             self._omitted.append("the evidence for each finding")
@@ -243,17 +248,17 @@ class SummaryScreen:
         out.field("Cost", sentence(remedy.cost))
 
 
-def _finding_title(entry: FindingEntry) -> str:
+def _finding_title(entry: FindingEntry, subject: str) -> str:
     finding = entry.finding
     marks = f" ({', '.join(entry.marks)})" if entry.marks else ""
     others = f" (and {count(len(finding.other_failures), 'other failure')})" if finding.other_failures else ""
-    return f"{entry.title}{marks}: {finding.failure}{others}."
+    return f"{entry.title}{marks}: {subject}{others}."
 
 
-def _cause_and_fix(entry: FindingEntry) -> str:
+def _cause_and_fix(entry: FindingEntry, cause: str) -> str:
     finding, remedy = entry.finding, entry.finding.remedy
     if remedy is None and entry.fails:
-        return f"No fix was verified. {sentence(finding.cause)} {sentence(finding.no_remedy)}"
+        return f"No fix was verified. {sentence(cause)} {sentence(finding.no_remedy)}"
     if remedy is None:
-        return sentence(finding.cause)
-    return f"Fix: {change_text(remedy)} ({entry.proof}). {sentence(finding.cause)}"
+        return sentence(cause)
+    return f"Fix: {change_text(remedy)} ({entry.proof}). {sentence(cause)}"

@@ -18,6 +18,7 @@ from outlast._internal.assess.report.labels import is_simulated, tested_failures
 from outlast._internal.assess.report.wording import count, elapsed, listed, seconds
 from outlast._internal.base.lab_differences import ACCEPT_OPTION, SIMULATED_OPERATOR, decisive_summary
 from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind
+from outlast._internal.results.history.coverage import TOUR, is_tour_step
 from outlast._internal.results.report.review import counted
 
 _WHAT_HAPPENED: Final = {
@@ -47,9 +48,17 @@ def _omissions(assessment: Assessment) -> str:
         return ""
     if not assessment.only:
         return f"This leaves out {count(len(assessment.not_selected), 'failure')} of the list."
-    total = len(assessment.only) + len(assessment.not_selected)
-    covered = sum(failure.name in assessment.only for failure in assessment.tested)
+    selected = _selected(assessment)
+    total = len(selected) + len(assessment.not_selected)
+    covered = sum(failure.name in selected for failure in assessment.tested)
     return f"This covers only {covered} of the {total} failures." if covered else ""
+
+
+def _selected(assessment: Assessment) -> set[str]:
+    """Return the names in ``--only``, with ``tour`` replaced by the steps that the assessment mentions."""
+    names = [failure.name for failure in assessment.tested] + [cell.step for cell in assessment.coverage]
+    steps = filter(is_tour_step, names) if TOUR in assessment.only else ()
+    return {*assessment.only, *steps} - {TOUR, *assessment.not_selected}
 
 
 def _result(assessment: Assessment) -> str:
@@ -166,7 +175,7 @@ def _what_happened(finding: AssessedFinding) -> str:
 def _fix_passed_selection(assessment: Assessment) -> bool:
     """Return whether each failure scenario that ``--only`` selects has passed with the recommended change."""
     after = assessment.tested_with_fix
-    is_complete = {failure.name for failure in after} >= set(assessment.only)
+    is_complete = {failure.name for failure in after} >= _selected(assessment)
     return bool(assessment.only) and is_complete and not any(failure.fails_with for failure in after)
 
 

@@ -48,6 +48,11 @@ def keeps_writes_going(duty: str) -> bool:
     return duty.endswith((TAKES_OVER, LOSS_SURVIVED, serves(""), hands_over(""), fails_over("")))
 
 
+def risks_only_downtime(duty: str) -> bool:
+    """Return whether accepted downtime excuses a duty that was not tested. An untried takeover may also lose data."""
+    return keeps_writes_going(duty) and duty != TAKES_OVER
+
+
 @dataclass(frozen=True, slots=True)
 class HostDuty:
     """One cell of the matrix of hosts and duties.
@@ -74,6 +79,13 @@ class HostDuty:
 
 def is_tour_step(name: str) -> bool:
     return name.startswith(f"{TOUR}-")
+
+
+def open_duties(coverage: Iterable[HostDuty]) -> list[HostDuty]:
+    """Return the duties that the plan could test and did not. They prevent a pass."""
+    return [
+        duty for duty in coverage if duty.state == "untested" and duty.is_testable and not duty.is_accepted
+    ]
 
 
 def combined(duties: Iterable[HostDuty]) -> list[HostDuty]:

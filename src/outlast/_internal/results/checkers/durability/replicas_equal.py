@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import ClassVar, Final
 
 from outlast._internal.base.units import format_lsn
 from outlast._internal.base.wording import joined, plural
@@ -11,6 +11,9 @@ from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.durability.writes import no_final_read, nothing_acknowledged
 from outlast._internal.results.history.history import NO_TABLE, FinalRead, History, NodeContent, excused_nodes
 from outlast._internal.results.history.op import Outcome
+
+_NOT_BACK: Final = "{} did not come back or did not catch up"
+_SECOND_PRIMARY: Final = "{} was last seen running as a second primary"
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,23 +39,32 @@ class ReplicasEqual:
         final = history.final
         if final is None:
             return no_final_read(self.name, True)
-        missing = [_missing(node) for node in _absent(history, final)]
+        absent = _absent(history, final)
+        roles = {seen.node: seen.role for seen in history.observations if seen.source == "node"}
+        rivals = [
+            node
+            for node in absent
+            if roles.get(node) == "primary" == roles.get(final.primary) and node != final.primary
+        ]
+        missing = [_missing(node, _NOT_BACK) for node in absent if node not in rivals]
+        undemoted = [_missing(node, _SECOND_PRIMARY) for node in rivals]
         behind = [_behind(content, final) for content in final.contents if content.lsn < final.lsn]
         different = _differences(final)
-        counts = {"missing": len(missing), "behind": len(behind), "different": len(different)}
+        counts = {"missing": len(absent), "behind": len(behind), "different": len(different)}
         anomalies = {name: count for name, count in counts.items() if count}
         if anomalies:
             parts = {
                 "the data on {} differs from the primary's": different,
                 "{} had not caught up with the primary": behind,
-                "{} did not come back or did not catch up": missing,
+                _NOT_BACK: missing,
+                _SECOND_PRIMARY: undemoted,
             }
             said = "; ".join(
                 text.format(joined(list(dict.fromkeys(str(piece.details["node"]) for piece in pieces))))
                 for text, pieces in parts.items()
                 if pieces
             )
-            evidence = (*different, *behind, *missing)
+            evidence = (*different, *behind, *missing, *undemoted)
             return Finding(
                 self.name,
                 Verdict.FAIL,
@@ -113,8 +125,8 @@ def _absent(history: History, final: FinalRead) -> list[str]:
     return [*final.missing, *sorted((seen | {final.primary}) - read - set(final.missing))]
 
 
-def _missing(node: str) -> Evidence:
-    return Evidence(f"{node} did not come back or did not catch up", (), {"node": node})
+def _missing(node: str, template: str) -> Evidence:
+    return Evidence(template.format(node), (), {"node": node})
 
 
 def _behind(content: NodeContent, final: FinalRead) -> Evidence:

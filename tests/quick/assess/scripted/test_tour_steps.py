@@ -1,0 +1,85 @@
+"""What a step of the tour that ends early means for ``--accept`` and for a fix."""
+
+from dataclasses import replace
+
+import pytest
+from scripted_labs import Happening, ScriptedLabs
+
+from outlast._internal.assess.report.exceptions import acceptance_notes
+from outlast._internal.assess.report.summary import answer
+from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.coverage import HostDuty
+
+NO_ROUTE = HostDuty("a", "haproxy serves", "failed", "no route")
+REJOINED = HostDuty("a", "rejoins", "proved")
+
+
+@pytest.fixture(autouse=True)
+def first_failure_is_a_step(assess, monkeypatch):
+    patroni = type(system("patroni"))
+    listed = patroni.failures
+    duties = tuple(HostDuty("a", duty, step="tour-a") for duty in ("loss is survived", "rejoins"))
+
+    def failures(self, spec):
+        found = listed(self, spec)
+        steps = [
+            replace(first, drill=replace(first.drill, name="tour-a"), duties=duties) for first in found[:1]
+        ]
+        return [*steps, *found[1:2]]
+
+    monkeypatch.setattr(patroni, "failures", failures)
+    monkeypatch.setattr(patroni, "feature_duties", lambda *_: ())
+
+
+def labs(step):
+    return ScriptedLabs(lambda drill, spec: step(spec) if drill.name == "tour-a" else Happening())
+
+
+@pytest.mark.parametrize(
+    ("duties", "accepted", "verdict", "advice"),
+    [
+        ([NO_ROUTE, REJOINED], (), "fail", "tour-a:downtime"),
+        ([NO_ROUTE, REJOINED], ("tour-a:downtime",), "pass", ""),
+        ([NO_ROUTE], (), "fail", "tour-a"),
+        ([NO_ROUTE], ("tour-a:downtime",), "unknown", "without :downtime."),
+        ([NO_ROUTE], ("tour",), "pass", ""),
+    ],
+)
+async def test_the_offered_acceptance_leads_to_a_pass(assess, duties, accepted, verdict, advice):
+    result = await assess(
+        labs(lambda _: Happening(duties=duties)), selection=FailureSelection(accepted=accepted)
+    )
+    assert result.verdict == verdict
+    assert " ".join(acceptance_notes(result)).rpartition("--accept ")[2] == advice
+
+
+@pytest.mark.parametrize(("accepted", "verdict"), [("tour", "pass"), ("tour:downtime", "unknown")])
+async def test_only_full_acceptance_excuses_a_slot_that_no_step_reached(
+    assess, monkeypatch, accepted, verdict
+):
+    slot = HostDuty("cluster", "slot a carries on")
+    monkeypatch.setattr(type(system("patroni")), "feature_duties", lambda *_: [slot])
+    step = labs(lambda _: Happening(duties=[NO_ROUTE, REJOINED]))
+    assert (await assess(step, selection=FailureSelection(accepted=(accepted,)))).verdict == verdict
+
+
+async def test_only_tour_counts_its_steps(assess):
+    result = await assess(
+        labs(lambda _: Happening(duties=[NO_ROUTE])), selection=FailureSelection(only=("tour",))
+    )
+    assert answer(result).startswith("This covers only 1 of the 2 failures.")
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "recommended", "own"),
+    [([REJOINED], [REJOINED], True, True), ([REJOINED], [], False, False), ([], [], False, True)],
+)
+async def test_a_fix_is_not_verified_by_a_step_that_ended_early(assess, before, after, recommended, own):
+    def step(spec):
+        is_fixed = spec.sync != "off"
+        return Happening(lost=0 if is_fixed else 5, duties=[NO_ROUTE, *(after if is_fixed else before)])
+
+    result = await assess(labs(step), selection=FailureSelection(accepted=("tour-a:downtime",)))
+    remedies = (result.recommendation, result.findings[0].remedy)
+    assert [bool(remedy and remedy.verified) for remedy in remedies] == [recommended, own]
