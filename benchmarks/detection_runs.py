@@ -118,6 +118,8 @@ class FirstFindingSearch(AssessmentListener):
         for item in assessment.review:
             if item.severity == "error":  # the plan had none, so this was seen on a lab's servers
                 result.findings[f"{item.rule} on the servers"] = sorted(set(item.hosts) & self._hosts)
+            elif item.outcome == "confirmed":
+                result.findings.setdefault(f"{item.rule} confirmed", []).extend(item.hosts)
         for cell in filter(is_failing, assessment.coverage):
             result.findings[duty_names([cell])] = sorted({cell.host, *cell.label.split()} & self._hosts)
 

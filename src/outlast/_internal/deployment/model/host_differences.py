@@ -74,6 +74,15 @@ class HostComparison:
                     ]
         return list(dict.fromkeys(labels))
 
+    def odd_hosts(self, program: str) -> list[str]:
+        """Return the hosts on which a program is set up like on no other."""
+        hosts = {copy.host for owner, copies in self.parts if owner == program for copy in copies} - {""}
+        return [
+            host
+            for host in sorted(hosts)
+            if all(self.between(program, host, other) for other in hosts - {host})
+        ]
+
     def _without_names(self, setting: ComparableSetting, exchange: Mapping[str, str]) -> tuple[str, ...]:
         """Return a setting's text without the hosts' names and addresses, followed by the hosts so named."""
         text = " ".join((*setting.name, setting.value)).lower()

@@ -31,7 +31,7 @@ _LASTING: Final = re.compile(
 _SEVERE: Final = re.compile(r"(?i)\b(error|fatal|panic|critical|alert|failed|unable to|is down)\b")
 _ROUTINE: Final = re.compile(
     r"read-only transaction|database system is|administrator command|STATEMENT:|\.s\.PGSQL|^File \"|^raise "
-    r"|\.history|cannot stat .*[0-9A-F]{24}|(?i:etcd)|MaxRetryError|Request failed to|failed in logger"
+    r"|\.history|cannot stat .*[0-9A-F]{24}|(?i:etcd)|MaxRetryError|Request failed to|failed in logger|usermap"
 )
 """Matches the errors that a sound host also logs around a failover."""
 
@@ -55,7 +55,7 @@ async def probe_hops(cluster: Cluster, since_ns: int, route: str = "") -> StuckH
         return None
     sentence = hop.sentence
     logged = await asyncio.to_thread(telling_error, cluster, hop.host, since_ns, hop.program)
-    if logged and not sentence.endswith(logged[-_SAME_ENDING:]):
+    if logged and hop.problem != "commit-waits" and not sentence.endswith(logged[-_SAME_ENDING:]):
         sentence += f" {logged}"
     return replace(hop, sentence=redacted_log(sentence, known_secrets(cluster)))
 

@@ -144,11 +144,14 @@ class _TourPlan:
             )
 
     def _spare_hosts(self) -> list[str]:
-        """Return the redundant hosts that no takeover powers off."""
+        """Return the redundant hosts that no takeover powers off, and the standbys of a hand-written quorum."""
         if not self._ring:
             return []
         hosts = [*self._nodes, *self._catalog.redundant_hosts()]
-        return [host for host in dict.fromkeys(hosts) if host not in self._ring]
+        mode, is_unmanaged = self._catalog.mode, self._common.move == "loss"
+        has_quorum = is_unmanaged and mode.waits and mode.is_quorum and not mode.blocks_without(1)
+        covered = [self._first] if has_quorum else self._ring
+        return [host for host in dict.fromkeys(hosts) if host not in covered]
 
     def _loss(self, hosts: Sequence[str]) -> FailureMode:
         catalog, has_voter = self._catalog, not set(hosts).isdisjoint(self._voters)

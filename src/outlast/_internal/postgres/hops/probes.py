@@ -5,12 +5,13 @@ from __future__ import annotations
 import re
 import socket
 from ipaddress import IPv4Address
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, cast
 
 from psycopg.conninfo import conninfo_to_dict
 
 from outlast._internal.base.errors import ClusterError, HostError
 from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.wording import joined
 from outlast._internal.lab.clusters.service_registry import process_ids
 from outlast._internal.lab.hosts.base import Host, Program
 from outlast._internal.lab.interfaces.base import Cluster
@@ -27,6 +28,7 @@ _WAITING_COMMITS: Final = """
 SELECT current_setting('synchronous_standby_names') FROM pg_stat_activity
 WHERE wait_event = 'SyncRep' AND query_start < now() - interval '1 second' LIMIT 1
 """
+_STREAMING: Final = "SELECT host(client_addr), application_name, sync_state FROM pg_stat_replication"
 _ESTABLISHED: Final = "01"
 
 
@@ -82,12 +84,23 @@ async def connected_ends(cluster: Cluster, hop: Hop) -> set[tuple[str, int]]:
 
 
 async def waiting_commit(servers: ProbedServers, primary: str) -> StuckHop | None:
-    """Return the primary as the stuck hop if its commits wait for a standby. Raises psycopg.Error or OSError."""
+    """Return the stuck hop if the primary's commits wait for a standby. Raises psycopg.Error or OSError.
+
+    That is the primary, unless it waits for a node that streams under another name.
+    """
     rows = await servers.query_node(primary, _WAITING_COMMITS)
     if not rows:
         return None
-    sentence = f"Commits on {primary} waited for a synchronous standby ({rows[0][0]})."
-    return StuckHop(primary, "postgres", sentence, "commit-waits")
+    ((wanted,),) = rows
+    nodes = {node.address: node.name for node in cast("Cluster", servers).spec.nodes}
+    host, connected = primary, []
+    for address, name, state in await servers.query_node(primary, _STREAMING):
+        node = nodes.get(address, name)
+        connected.append(node if node == name else f'{node} as "{name}"')
+        if state == "async" and node != name and node in re.findall(r"[\w.-]+", wanted):
+            host = node
+    sentence = f"{primary} needed {wanted} to confirm its commits, and was connected to "
+    return StuckHop(host, "postgres", f"{sentence}{joined(connected) or 'no standby'}.", "commit-waits")
 
 
 async def _output(host: Host, *argv: str) -> str:

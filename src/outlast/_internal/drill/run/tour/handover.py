@@ -201,8 +201,10 @@ class _Instances:
         return host in holders
 
     def _give_up_on_others(self) -> None:
-        """Record the duties that this order of stops could not reach."""
+        """Excuse the duties that a cautious step could not reach."""
         proofs, carrier = self._proofs, self._carrier
+        if not proofs.step.is_cautious:
+            return
         seen = {(duty.host, duty.duty) for duty in proofs.duties}
         duties = [serves(carrier.program), hands_over(carrier.program)]
         if carrier.address:

@@ -73,4 +73,4 @@ async def _switchover_trouble(proofs: StepProofs, primary: str, down: Sequence[s
         return f"the manager could not change the primary: {error.message}"
     has_clients = await proofs.downtime_s(since_ns) is not None
     await prove_new_primary(proofs, await proofs.primary(), down, since_ns, has_clients=has_clients)
-    return ""
+    return "" if has_clients else "the clients could not write after a switchover"

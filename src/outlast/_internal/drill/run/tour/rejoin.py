@@ -83,11 +83,13 @@ async def _rejoin(proofs: StepProofs, host: str, primary: str, *, has_diverged: 
         )
         proofs.has_timed_out = True
         return None
-    if proofs.step.kind == "takeover" and not has_diverged:
+    # A step that chooses its primary loses nodes that may be promoted, and those must rejoin after diverging.
+    if proofs.step.primary and not has_diverged:
         reason = f"{host} came back, but it had not diverged"
         if proofs.step.divergence_obstacle:
             reason = f"{host} came back, but was not made to diverge: {proofs.step.divergence_obstacle}"
-        return HostDuty(host, REJOINS, reason=reason, is_testable=proofs.step.diverges)
+        is_due = proofs.step.kind == "takeover" and proofs.step.diverges
+        return HostDuty(host, REJOINS, reason=reason, is_testable=is_due)
     reason = f"{host} replayed a new write of {primary} {how}"
     if label:
         reason += "; rejoining is an operator's job here, so Outlast did it"

@@ -73,10 +73,10 @@ async def prove_new_primary(
     proofs: StepProofs, primary: str, down: Collection[str], since_ns: int, *, has_clients: bool
 ) -> None:
     """Prove the duties of all the other parts under a node that has just been promoted."""
+    is_followed = await proofs.prove_followers(primary, down, since_ns)
     if not has_clients:
         reason = f"{primary} was promoted, but the clients could not write within {proofs.limit_s:g} s"
         await proofs.blame_path(primary, TAKES_OVER, reason, primary)
-    is_followed = await proofs.prove_followers(primary, down, since_ns)
     if down:
         await _judge_leader(proofs, "" if is_followed else f"a standby did not follow {primary}", since_ns)
     proofs.moved_ns = now_ns()

@@ -12,8 +12,10 @@ from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.host_differences import HostComparison
 from outlast._internal.deployment.model.parameters import ServerParameters
 from outlast._internal.places.as_written.production.client_logins import ClientLogins
+from outlast._internal.places.as_written.production.client_path import PROXIES
 from outlast._internal.places.as_written.production.client_ports import client_ports
 from outlast._internal.places.as_written.production.named_entry import NamedEntry
 from outlast._internal.places.as_written.production.named_slots import NamedSlot, named_slots
@@ -47,6 +49,8 @@ class NamedFeatures:
         """Derive the features from the user's files."""
         logins, slots = ClientLogins(spec, stack), named_slots(stack)
         entries = [*client_ports(stack), *_limited(logins.databases()), *_limited(logins.logins())]
+        odd = _odd_host(stack)
+        entries = [replace(entry, suspects=entry.suspects or odd) for entry in entries]
         roles, databases = logins.needed_by([entry for entry in entries if not entry.obstacle])
         databases += sorted(
             {slot.database for slot in slots if not slot.obstacle}
@@ -100,6 +104,15 @@ class NamedFeatures:
                 yield LabDifference(
                     file=origin, yours=f"the {noun} that the files name", lab=lab, decisive=False
                 )
+
+
+def _odd_host(stack: Stack) -> list[str]:
+    """Return the one host whose proxies differ from those of all others, or [] if no single host stands out."""
+    deployment = Deployment.of(stack)
+    comparison = HostComparison(deployment)
+    redundant = [program for program in PROXIES if len(deployment.running(program)) > 1]
+    hosts = {host for program in redundant for host in comparison.odd_hosts(program)}
+    return list(hosts) if len(hosts) == 1 else []
 
 
 def _limited(entries: Sequence[NamedEntry]) -> list[NamedEntry]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import cached_property
+from typing import Final
 
 from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.config.tour import Steering, TourStep
@@ -30,6 +31,8 @@ from outlast._internal.postgres.failures.selection import STALE_NODE
 from outlast._internal.postgres.failures.standard import BRIEF_S, START_S, FailureCatalog, step
 from outlast._internal.postgres.replication_mode import stated_mode
 from outlast._internal.results.history.assessment import UntestedItem
+
+_LAG_S: Final = 2
 
 
 class StackFailures(FailureCatalog):
@@ -235,6 +238,18 @@ class StackFailures(FailureCatalog):
                 timeline = tuple(replace(cut, params={"peers": ",".join(pools)}) for cut in timeline)
             if failure.origin == "weakness" and name != "client-without-timeouts":
                 yield replace(failure, drill=replace(failure.drill, route=self.route, timeline=timeline))
+        if self._facts["manager"] == "pgpool" and len(self.candidates()) > 1:
+            yield self.weakness(self._lagging_favourite())
+
+    def _lagging_favourite(self) -> FailureMode:
+        """Return a failover in which the user's script must pass over the standby that Pgpool-II proposes."""
+        primary, standby = self.spec.primary().name, self.candidates()[0]
+        return self.replaced(
+            "lag-then-power-off",
+            "The first standby falls behind, and then the primary loses power",
+            step("net_partition", standby, 2 * _LAG_S, kind="replication-only", peers=primary),
+            step("host_power_off", primary, "after_failover", START_S + _LAG_S),
+        )
 
     def failures(self) -> Iterator[FailureMode]:
         """Yield the common failures, and those of the services.

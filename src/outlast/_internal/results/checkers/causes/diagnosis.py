@@ -54,8 +54,6 @@ _ROUNDING_NS: Final = NS_PER_S // 1000
 _SEVERE: Final = re.compile(r"\b(?:ERROR|FATAL|PANIC|CRITICAL|WARN(?:ING)?)\b")
 _ROUTINE: Final = re.compile(r"in a read-only transaction|Loop time exceeded|request stats")
 _STUCK_HOP: Final = LinePattern(HOP_LOG, re.compile(r": (?P<hop>.*)"))
-_NAME_THE_HOP: Final = ("synchronous-standby-wait", "new-primary-waits-for-standby")
-"""The prefixes of the rules whose sentence already states that the primary's commits wait."""
 _NO_ELIGIBLE_STANDBY: Final = "no-eligible-standby"
 """The ID of the cause if no rule matches, but each standby has a known reason for not being promoted."""
 _OVERLOAD: Final = Cause(
@@ -191,7 +189,7 @@ def _with_stuck_hop(cause: Cause, search: LogSearch) -> Cause:
     if symptom.kind != "outage" or symptom.facts.isdisjoint({"slow-route", "primary-stayed"}):
         return cause
     matched = search.matched([_STUCK_HOP], ())
-    if matched is None or (cause.rule or "").startswith(_NAME_THE_HOP):
+    if matched is None:
         return cause
     sentence = matched[1]["hop"]
     if cause.rule is None and cause.step in ("routing", "none"):
