@@ -11,6 +11,8 @@ from outlast._internal.assess.outcome import outcome_of
 from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.assess.tour_outcome import needs_detour, with_detour, with_duties
 from outlast._internal.base.config import load_cluster
+from outlast._internal.base.config.writing import written_drill
+from outlast._internal.frontends.cli.main import run
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.history.assessment import FindingKind
 from outlast._internal.results.history.coverage import HostDuty
@@ -41,6 +43,13 @@ def test_a_stop_is_brief_only_if_no_other_instance_can_stand_in():
 def step():
     spec = load_cluster("patroni")
     return experiment_of([failure for failure in failures_of(spec).values() if failure.duties][1], spec, 45)
+
+
+@pytest.mark.parametrize("setting", ["worst_timing=true", "unaided=false", "operator=off"])
+def test_a_step_refuses_a_key_that_it_cannot_honour(step, setting, tmp_path, capsys):
+    (tmp_path / "step.yaml").write_text(written_drill(step.drill, step.spec))
+    assert run(["drill", str(tmp_path / "step.yaml"), "--set", setting]) == 64
+    assert "cannot be used in this step of the tour" in " ".join(capsys.readouterr().err.split())
 
 
 def outcome_with(step, duties, **measured):

@@ -193,3 +193,14 @@ def test_a_run_ends_with_its_campaign_or_scheduler(fleet: Fleet, victim: str) ->
 def test_a_wrong_executor_is_refused(where: str) -> None:
     assert run(["campaign", "switchover", "--executor", where]) == 64
     assert [*runs_folder().iterdir()] == []
+
+
+@pytest.mark.timeout(600)
+def test_the_workers_run_the_steps_of_a_tour(fleet: Fleet) -> None:
+    fleet.add_workers(2)
+    where = ("--executor", fleet.address.replace("tcp", "dask"))
+    cluster = ("streaming", "--nodes", "2", "--accept-differences")
+    done = outlast("assess", *cluster, "--only", "tour", *where, "--json", timeout_s=500)
+    takeovers = [cell for cell in done.json["coverage"] if cell["duty"] == "takes over"]
+    assert [(cell["state"], cell["label"]) for cell in takeovers] == [("proved", "by an operator")] * 2
+    assert fleet.labs() == []

@@ -103,6 +103,24 @@ rewind-on-a-full-disk:
     - [73.31, 73.31, "pg-node-1", "postgresql", "[195] LOG:  received fast shutdown request"]
     - [73.64, 235.65, "pg-node-1", "patroni", "INFO: running pg_rewind from pg-node-2 in progress"]
 
+failsafe-call-is-refused:
+  system: patroni
+  settings: {"sync": "on", "route": "libpq"}
+  kinds: {"etcd1": "dcs"}
+  end_s: 20.0
+  finding: ["outage", "out for 10.7 s after dcs_kill on etcd1", {"from_s": 9.28, "until_s": 20.0}]
+  cause: failsafe-call-refused
+  standbys: {"db3": "no-dcs"}
+  faults:
+    - [2.0, 15.01, "dcs_kill", "etcd1", {}]
+  probes:
+    db3: [[-0.64, "standby", 1], [28.48, "standby", 2]]
+    db1: [[-0.62, "primary", 1], [9.28, "", 0], [28.5, "primary", 2]]
+  lines:
+    - [5.84, 14.85, "db3", "patroni", "INFO: DCS is not accessible"]
+    - [9.25, 9.25, "db1", "patroni", "INFO: Got response from db3 http://192.0.2.13:8008/failsafe: Access is denied"]
+    - [9.26, 9.26, "db1", "patroni", "INFO: demoting self because DCS is not accessible and I was a leader"]
+
 failsafe-call-fails:
   system: patroni
   settings: {"sync": "on", "watchdog": "off", "haproxy.shutdown_sessions": "on", "route": "libpq"}

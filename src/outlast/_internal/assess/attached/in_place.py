@@ -189,7 +189,7 @@ class InPlace(AttachedPlace):
         When an assessment is resumed, the failures that were already tested come first. Their stored results are
         then recorded at once, so that another interruption cannot lose them.
         """
-        failures = [_with_real_reboots(failure) for failure in super().failures(spec)]
+        failures = list(super().failures(spec))
         if spec.system == SYSTEM and not postgres_starts_at_boot(stack_of(spec)):
             failures = [_with_operator(failure) for failure in failures]
         return sorted(
@@ -359,21 +359,15 @@ def _is_safe(failure: FailureMode) -> bool:
 
     Every step must be a fault or an action in ``_SAFE``, and no step may target all hosts. No workload may set
     ``wal_bytes``, which writes much WAL. A drill with several steps must not be a transient failure (``is_brief``),
-    and its steps must all have the same ``action``. A repeat on another host counts as such a sequence.
+    and its steps must all have the same ``action``. A repeat on another host counts as such a sequence. No drill may
+    hold a node back and then power another off.
     """
     steps = failure.drill.timeline
     is_harmful = any((step.fault or step.action) not in _SAFE or step.on == "all" for step in steps)
     writes_much = any("wal_bytes" in load.params for load in failure.drill.workloads())
     is_sequence = len(steps) > 1 and (failure.is_brief or len({step.action for step in steps}) > 1)
-    return not (is_harmful or writes_much or is_sequence or failure.repeats)
-
-
-def _with_real_reboots(failure: FailureMode | ExcludedFailure) -> FailureMode | ExcludedFailure:
-    """Keep the reboots on the list, because no machine boots after the tour's simulated power failures."""
-    mode = failure.failure if isinstance(failure, ExcludedFailure) else failure
-    if any(step.fault == "host_shutdown" for step in mode.drill.timeline):
-        mode = replace(mode, covered_by=())
-    return replace(failure, failure=mode) if isinstance(failure, ExcludedFailure) else mode
+    provokes_loss = {"net_partition", "host_power_off"} <= {step.fault for step in steps}
+    return not (is_harmful or writes_much or is_sequence or provokes_loss or failure.repeats)
 
 
 def _with_operator(failure: FailureMode | ExcludedFailure) -> FailureMode | ExcludedFailure:

@@ -1,0 +1,75 @@
+"""On real labs, a step of the tour fails exactly the duty that a mistake breaks, and passes a sound cluster."""
+
+import pytest
+from benchmarks.detection import CORPUS
+from benchmarks.detection_cases import DetectionCorpus
+from program import outlast
+from skips import needs
+
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.slow,
+    pytest.mark.timeout(700),
+    needs("haproxy", "pgbouncer", "keepalived", "repmgr", "pgpool", "sshd", "arping"),
+]
+TAKEOVER = "tour-db1-to-db2"
+
+
+def assess(cluster, failure, *options):
+    """Run one failure. It is accepted, so that no fix is sought for it."""
+    selection = ("--only", failure, "--accept", failure, "--no-simulate", "--json")
+    return outlast("assess", str(cluster), "--rto", "40s", *selection, *options, timeout_s=600).json
+
+
+def with_mistake(tmp_path, name):
+    corpus = DetectionCorpus(CORPUS, [name])
+    corpus.build(corpus.cases[name].cluster, [name], tmp_path / "prod")
+    return tmp_path / "prod"
+
+
+def duties(assessment, state):
+    return {(duty["host"], duty["duty"]) for duty in assessment["coverage"] if duty["state"] == state}
+
+
+@pytest.mark.parametrize(
+    ("mistake", "step", "failed"),
+    [
+        ("pgpool-default-cluster-name", "tour-without-db2", ("db3", "follows")),
+        ("pgpool-second-login-refused", TAKEOVER, ("db2", "login reporter works")),
+        ("patroni-old-archive-mount", "tour-keepalived-under-db3", ("db3", "archives")),
+        ("repmgr-pooler-restart-resets-primary", TAKEOVER, ("pool", "pgbouncer serves")),
+        ("repmgr-second-database-pinned", TAKEOVER, ("pool", "database reports works")),
+        ("repmgr-timeline-pinned", TAKEOVER, ("db3", "follows")),
+    ],
+)
+def test_a_mistake_fails_one_duty_on_its_host(tmp_path, mistake, step, failed):
+    assessment = assess(with_mistake(tmp_path, mistake), step, "--ignore", "archive-not-restored")
+    assert duties(assessment, "failed") == {failed}
+
+
+@pytest.mark.parametrize(
+    ("manager", "failure"),
+    [
+        ("repmgr", TAKEOVER),
+        ("repmgr", "tour-without-db2"),
+        ("repmgr", "postgres-kill"),  # systemd restarts it, so no failover is due
+        ("pgpool", "tour-db2-to-db3"),  # auto_failback must not undo the tour's detaching of db1
+        ("pgpool", "tour-without-db3"),
+        ("pgpool", "lag-then-power-off"),
+    ],
+)
+def test_a_sound_cluster_has_no_finding(manager, failure):
+    assessment = assess(CORPUS / "clusters" / manager, failure)
+    assert (assessment["selected_verdict"], assessment["findings"]) == ("pass", [])
+
+
+def test_a_script_that_promotes_a_lagging_standby_is_found(tmp_path):
+    assessment = assess(with_mistake(tmp_path, "pgpool-promotes-lowest-id"), "lag-then-power-off")
+    assert assessment["tested"][0]["acked_lost"] > 0
+
+
+@needs("pg_autoctl")
+def test_five_nodes_with_one_synchronous_standby_do_not_survive_the_loss_of_two():
+    options = ("--nodes", "5", "--set", "sync=strict", "--profile", "fast")
+    assessment = assess("pg_auto_failover", "tour-without-pg-node-1-pg-node-2", *options)
+    assert duties(assessment, "failed") == {("cluster", "2 hosts' loss is survived")}
