@@ -21,8 +21,8 @@ def assess(cluster, failure, *options):
     return outlast("assess", str(cluster), "--rto", "40s", *selection, *options, timeout_s=600).json
 
 
-def with_mistake(tmp_path, name):
-    corpus = DetectionCorpus(CORPUS, [name])
+def with_mistake(tmp_path, name, folder=CORPUS):
+    corpus = DetectionCorpus(folder, [name])
     corpus.build(corpus.cases[name].cluster, [name], tmp_path / "prod")
     return tmp_path / "prod"
 
@@ -50,6 +50,7 @@ def test_a_mistake_fails_one_duty_on_its_host(tmp_path, mistake, step, failed):
 @pytest.mark.parametrize(
     ("manager", "failure"),
     [
+        ("patroni", "client-without-timeouts-under-db2"),
         ("repmgr", TAKEOVER),
         ("repmgr", "tour-without-db2"),
         ("repmgr", "postgres-kill"),  # systemd restarts it, so no failover is due
@@ -65,7 +66,18 @@ def test_a_sound_cluster_has_no_finding(manager, failure):
 
 def test_a_script_that_promotes_a_lagging_standby_is_found(tmp_path):
     assessment = assess(with_mistake(tmp_path, "pgpool-promotes-lowest-id"), "lag-then-power-off")
-    assert assessment["tested"][0]["acked_lost"] > 0
+    assert any(
+        "db3 has WAL that the new primary never received" in found["cause"]
+        for found in assessment["findings"]
+    )
+
+
+def test_sessions_that_hang_behind_a_surviving_proxy_confirm_the_warning(tmp_path):
+    files = with_mistake(
+        tmp_path, "patroni-sessions-stay-on-lost-primary", CORPUS.with_name("detection_incidents")
+    )
+    review = assess(files, "client-without-timeouts-under-db2")["review"]
+    assert ("haproxy-sessions", "confirmed") in {(item["rule"], item["outcome"]) for item in review}
 
 
 @needs("pg_autoctl")

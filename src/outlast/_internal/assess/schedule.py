@@ -157,6 +157,15 @@ def _unjudged(cases: Sequence[FailureCase]) -> Iterator[PendingTrial]:
     if not cannot_start(cases):
         yield from _untried(cases)
         yield from _retries(case for case in cases if not failing([case]) and not case.is_settled)
+        yield from _retries(filter(_lacks_duties, cases))
+
+
+def _lacks_duties(case: FailureCase) -> bool:
+    """Return whether the one run of a step found a problem, but was too disturbed to show which duty failed."""
+    runs = case.first.outcomes
+    return (
+        bool(case.experiment.failure.duties) and len(runs) == 1 and bool(runs[0].found) and not runs[0].duties
+    )
 
 
 def _verification(before: Sequence[FailureCase], last: FixRound) -> Iterator[PendingTrial]:

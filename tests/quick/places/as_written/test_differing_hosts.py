@@ -28,7 +28,7 @@ def cluster(directory, files, old, new):
 
 
 def repeats(spec):
-    return {failure.drill.name: failure for failure in SYSTEM.failures(spec) if failure.repeats}
+    return {failure.drill.name: failure for failure in SYSTEM.failures(spec) if failure.host}
 
 
 @pytest.fixture(scope="module")

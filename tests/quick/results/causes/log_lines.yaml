@@ -115,6 +115,7 @@ recorded:
     - "WARNING: Primary (db1) is still alive"
     - "WARNING: Request failed to pg-node-1: GET http://172.28.0.11:8008/patroni"
     - "WARNING: Request failed to pg-node-2: POST http://172.28.0.12:8008/failsafe"
+    - "INFO: Got response from db3 http://192.0.2.13:8008/failsafe: Access is denied"
     - "WARNING: Retry got exception: _HTTPConnectionPool(host='127.0.0.1', port=8500): Max retries exceeded with url: /v1/kv/service/shop/?recurse=1 (Caused by NewConnectionError("
     - "WARNING: Watchdog device is not usable"
     - "pg_rewind: error: could not write file \"pg_wal/000000010000000000000001\": No space left on device"

@@ -34,9 +34,14 @@ def for_attached(failure: FailureMode, names: Mapping[str, str]) -> FailureMode:
     if any(entry.params.get("kind") == "replication-only" for entry in drill.timeline):
         # Not every attached cluster can limit a partition to chosen peers. Cutting replication to all peers is
         # equivalent here, because the standby replicates from only one node.
-        cuts = tuple(replace(entry, params={**entry.params, "peers": "all"}) for entry in drill.timeline)
+        cuts = tuple(
+            replace(entry, params={**entry.params, "peers": "all"})
+            if entry.fault == "net_partition"
+            else entry
+            for entry in drill.timeline
+        )
         drill = replace(drill, timeline=cuts)
-    if any(entry.action == "failover" for entry in drill.timeline) and not failure.repeats:
+    if any(entry.action == "failover" for entry in drill.timeline):
         # Replace forced failovers, which the user's own cluster never allows, with two switchovers. The title names
         # the synchronous standby because a manager in synchronous mode switches over only to that standby.
         moves = tuple(replace(entry, action="switchover", params={}) for entry in drill.timeline[:2])
@@ -74,14 +79,14 @@ def on_lab(drill: DrillSpec, names: Mapping[str, str], first_primary: str, prima
 
 
 def repeat_on_lab(drill: DrillSpec, names: Mapping[str, str], primary: str) -> DrillSpec:
-    """Return the drill of a failure repeated on one host, without its switchover if that host is the primary."""
+    """Return the drill of a failure repeated on one host, which needs no switchover if that host is the primary."""
     drill = on_lab(drill, names, "", "")
-    if drill.timeline[0].params.get("to") != primary:
+    if drill.tour is None or drill.tour.primary != primary:
         return drill
     checks = dict(drill.checks)
     if changes := checks.get("leader_changes"):
         checks["leader_changes"] = changes - 1
-    return replace(drill, timeline=drill.timeline[1:], checks=checks)
+    return replace(drill, checks=checks)
 
 
 def is_about_one_host(drill: DrillSpec, entry: TimelineEntry, names: Mapping[str, str]) -> bool:

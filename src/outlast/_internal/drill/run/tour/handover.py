@@ -12,6 +12,7 @@ from outlast._internal.base.wording import joined
 from outlast._internal.drill.run.injections import OpenInjection
 from outlast._internal.drill.run.tour.proofs import StepEndedError, StepProofs
 from outlast._internal.lab.interfaces.base import Killable
+from outlast._internal.lab.interfaces.registry import is_external
 from outlast._internal.lab.interfaces.tour import StartsServices
 from outlast._internal.results.history.coverage import HostDuty, fails_over, hands_over, serves
 
@@ -43,11 +44,11 @@ async def make_leader(proofs: StepProofs, carrier: WriteCarrier, host: str) -> N
 
 
 async def restart_lone_proxies(proofs: StepProofs) -> None:
-    """After a failover, prove that a proxy without a spare still finds the new primary when it starts again."""
+    """In a lab, prove that a proxy without a spare still finds the new primary when it starts again."""
     spec, faults, primary = proofs.cluster.spec, proofs.faults, await proofs.primary()
     members = {member.name for member in (*spec.nodes, *spec.dcs)}
     for carrier in proofs.step.carriers:
-        if carrier.is_local or len(carrier.hosts) != 1 or proofs.step.is_cautious:
+        if carrier.is_local or len(carrier.hosts) != 1 or is_external(spec):
             continue
         (host,), since_ns = carrier.hosts, now_ns()
         if host in members:

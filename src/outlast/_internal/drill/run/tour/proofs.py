@@ -161,7 +161,7 @@ class StepProofs:
         if node in view.primaries:
             return "it runs as a second primary"
         if not view.node(node).healthy:
-            return f"it is {view.node(node).state}"
+            return f'its state is "{view.node(node).state}"'
         return "" if await self.markers.is_on(node, marker) else "it does not replay new writes"
 
     async def prove_followers(self, primary: str, down: Collection[str], since_ns: int) -> bool:

@@ -56,6 +56,21 @@ class RepeatedFailures:
         self.untested: list[UntestedItem] = []
         for failure in listed:
             self._add_repeats(failure)
+            if failure.drill.name == "client-without-timeouts":
+                self._add_surviving_proxy(failure)
+
+    def _add_surviving_proxy(self, failure: FailureMode) -> None:
+        """Repeat a loss of the primary under another node, if it takes the clients' proxy along.
+
+        The sessions end when the address moves, which hides whether a running proxy would close them.
+        """
+        primary = self._spec.primary().name
+        holders = first_holders(self._spec, self._deployment.stack, self._entry)
+        if self._peers and primary in holders:
+            node, name = self._catalog.candidates()[0], failure.drill.name
+            title = f"{failure.drill.title} (with {node} as the primary)"
+            drill = replace(self._as_primary(failure, node).drill, name=f"{name}-under-{node}", title=title)
+            self.failures.append(replace(failure, drill=drill, repeats=name, replaces=""))
 
     def _add_repeats(self, failure: FailureMode) -> None:
         name = failure.drill.name
