@@ -23,6 +23,7 @@ from outlast._internal.lab.clusters import lookup
 from outlast._internal.lab.interfaces.base import Cluster, Progress, Role
 from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.lab.interfaces.sealed_hosts import KeepsDisksInMemory
 from outlast._internal.lab.interfaces.system import ClusterState
 
 _MOVES: Final = ("switchover", "failover")
@@ -96,6 +97,8 @@ class HandedLab(KeptLab):
             self._first = None
         elif not self.is_reused:
             self._first = await _first_state(lookup.attach(cluster.lab.name))
+        if isinstance(cluster, KeepsDisksInMemory):
+            await cluster.release_blank_space()
         yield cluster
         if self._first is None:
             await self.drop()

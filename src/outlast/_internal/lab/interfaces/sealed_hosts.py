@@ -31,6 +31,19 @@ class HasEntryHost(Protocol):
 
 
 @runtime_checkable
+class KeepsDisksInMemory(Protocol):
+    """A cluster whose hosts' files take up this machine's memory, which limits how many labs can run at once."""
+
+    async def release_blank_space(self) -> None:
+        """Free the memory of files' unwritten parts. Call this only while the cluster is healthy and idle."""
+        ...
+
+    async def limit_free_space(self, host: str, free_bytes: int | None) -> None:
+        """Shrink a host's disk until at most this much is free. None restores its size. Raises HostError."""
+        ...
+
+
+@runtime_checkable
 class HasSealedHosts(HasEntryHost, Protocol):
     """A cluster whose hosts each have their own root file system, PID namespace and service manager.
 

@@ -16,12 +16,13 @@ from outlast._internal.drill.faults.disk.disk_fault import DiskFault, volumes_of
 from outlast._internal.drill.faults.host.host_state import bring_back
 from outlast._internal.lab.hosts.base import Disk
 from outlast._internal.lab.interfaces.base import Cluster
-from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts
+from outlast._internal.lab.interfaces.sealed_hosts import HasSealedHosts, KeepsDisksInMemory
 from outlast._internal.results.history.history import Ending
 
 BALLAST: Final = ".ballast"
 ROOM_BYTES: Final = 32 * 2**20
 """The free space above which a disk no longer counts as full, in bytes: room for two WAL segments."""
+_BALLAST_IN_MEMORY_BYTES: Final = 2**27
 
 
 class DiskFull(DiskFault):
@@ -49,6 +50,8 @@ class DiskFull(DiskFault):
         for target in injection.targets:
             if isinstance(cluster, HasSealedHosts):
                 await asyncio.to_thread(_allocate_logs, cluster.root_of(target))
+            if isinstance(cluster, KeepsDisksInMemory):
+                await cluster.limit_free_space(target, left + _BALLAST_IN_MEMORY_BYTES)
             await asyncio.to_thread(_fill, _folder(cluster, injection, target), left)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
@@ -85,6 +88,8 @@ class DiskFull(DiskFault):
         """
         for target in injection.targets:
             (_folder(cluster, injection, target) / BALLAST).unlink(missing_ok=True)
+            if isinstance(cluster, KeepsDisksInMemory):
+                await cluster.limit_free_space(target, None)
             if (disk := _disk(cluster, injection, target)) and not disk.is_stopped:
                 await disk.sync()
         await bring_back(cluster, injection.targets)
@@ -114,9 +119,9 @@ def free_bytes(folder: Path) -> int:
 
 
 def _allocate_logs(root: Path) -> None:
-    """Give etcd's log files the space that they reserve in production. A sealed host keeps them sparse until now."""
-    for _path, _directories, names, directory in os.fwalk(f"{root}/"):  # the root itself is a symlink
-        if not any(name.endswith(".wal") for name in names):
+    """Give the WAL of etcd and PostgreSQL the space that it has in production. A sealed host may keep it sparse."""
+    for _path, directories, names, directory in os.fwalk(f"{root}/"):  # the root itself is a symlink
+        if "archive_status" not in directories and not any(name.endswith(".wal") for name in names):
             continue
         for name in names:
             with contextlib.suppress(OSError):  # the file is empty, or has just been removed

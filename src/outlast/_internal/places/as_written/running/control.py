@@ -19,6 +19,8 @@ from outlast._internal.places.as_written.guest.commands import ENABLED_UNITS, FA
 from outlast._internal.places.as_written.guest.firmware import STAY_OFF
 from outlast._internal.places.as_written.production.client_path import entry_addresses
 from outlast._internal.places.as_written.sandbox import hosts
+from outlast._internal.places.as_written.sandbox.blank_wal import release_blank_wal
+from outlast._internal.places.as_written.sandbox.hosts import resize_disk
 from outlast._internal.places.as_written.sandbox.shares import HostShares
 from outlast._internal.places.as_written.section import facts_of
 
@@ -63,6 +65,13 @@ class HostControl(ABC):
     def command_names(self, program: str) -> Sequence[str]:
         """Return the names that a program may have in the process list."""
         return _COMMANDS.get(program, (program,))
+
+    async def release_blank_space(self) -> None:
+        for node in self.spec.nodes:
+            await asyncio.to_thread(release_blank_wal, self.root_of(node.name))
+
+    async def limit_free_space(self, host: str, free_bytes: int | None) -> None:
+        await resize_disk(self.lab, host, free_bytes)
 
     def root_of(self, host: str) -> Path:
         """Return the path of a host's root directory on this machine."""

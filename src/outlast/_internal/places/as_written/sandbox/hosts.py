@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 from collections.abc import Mapping, Sequence
 from ipaddress import IPv4Interface, IPv4Network
 from pathlib import Path
@@ -156,6 +157,16 @@ async def _make_disk(lab: Lab, place: Path) -> None:
     await _run(
         lab, ["mount", "-t", "tmpfs", "-o", f"size={DISK_MB}m,mode=755,nosuid,nodev", "tmpfs", str(place)]
     )
+
+
+async def resize_disk(lab: Lab, host: str, free_bytes: int | None) -> None:
+    """Shrink a host's disk until at most ``free_bytes`` are free, or restore its size for None. Raises HostError."""
+    size = DISK_MB * 2**20
+    if free_bytes is not None:
+        usage = shutil.disk_usage(root_of(lab, host))
+        size = min(usage.total, usage.used + free_bytes)
+    place = lab.hosts[host].folder / firmware.ROOT
+    await _run(lab, ["mount", "-o", f"remount,size={size},nosuid,nodev", "tmpfs", str(place)])
 
 
 async def _make_host(
