@@ -52,6 +52,7 @@ def test_a_mistake_fails_one_duty_on_its_host(tmp_path, mistake, step, failed):
     [
         ("patroni", "client-without-timeouts-under-db2"),
         ("repmgr", TAKEOVER),
+        ("repmgr", "lag-then-power-off"),
         ("repmgr", "tour-without-db2"),
         ("repmgr", "postgres-kill"),  # systemd restarts it, so no failover is due
         ("pgpool", "tour-db2-to-db3"),  # auto_failback must not undo the tour's detaching of db1
@@ -64,8 +65,15 @@ def test_a_sound_cluster_has_no_finding(manager, failure):
     assert (assessment["selected_verdict"], assessment["findings"]) == ("pass", [])
 
 
-def test_a_script_that_promotes_a_lagging_standby_is_found(tmp_path):
-    assessment = assess(with_mistake(tmp_path, "pgpool-promotes-lowest-id"), "lag-then-power-off")
+@pytest.mark.parametrize(
+    ("mistake", "corpus"),
+    [
+        ("pgpool-promotes-lowest-id", CORPUS.name),
+        ("repmgr-synchronous-standby-priority-zero", "detection_second_try"),
+    ],
+)
+def test_the_promotion_of_a_lagging_standby_is_found(tmp_path, mistake, corpus):
+    assessment = assess(with_mistake(tmp_path, mistake, CORPUS.with_name(corpus)), "lag-then-power-off")
     assert any(
         "db3 has WAL that the new primary never received" in found["cause"]
         for found in assessment["findings"]
@@ -78,6 +86,13 @@ def test_sessions_that_hang_behind_a_surviving_proxy_confirm_the_warning(tmp_pat
     )
     review = assess(files, "client-without-timeouts-under-db2")["review"]
     assert ("haproxy-sessions", "confirmed") in {(item["rule"], item["outcome"]) for item in review}
+
+
+def test_a_standby_whose_boot_script_does_nothing_fails_to_rejoin(tmp_path):
+    files = with_mistake(
+        tmp_path, "pgpool-boot-script-old-directory", CORPUS.with_name("detection_second_try")
+    )
+    assert duties(assess(files, "tour-without-db3"), "failed") == {("db3", "rejoins")}
 
 
 @needs("pg_autoctl")

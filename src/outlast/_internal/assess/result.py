@@ -91,7 +91,7 @@ def _confirmed(
         sighting = replace(sighting, cause=f"{sentence(_CUT_SHORT)} {sighting.cause}".rstrip())
     if predicted := predicted_cause(lead.predictions):
         sighting = replace(sighting, cause=f"{predicted} {sighting.cause}".rstrip())
-    if all(run.on_reused_lab for run in trial.showing(lead.kind)):
+    if not lead.is_risk and all(run.on_reused_lab for run in trial.showing(lead.kind)):
         sighting = replace(sighting, cause=f"{sighting.cause} {_ONLY_ON_REUSED_LAB}".lstrip())
     return AssessedFinding(
         kind=lead.kind,

@@ -215,7 +215,9 @@ def failback_s(stack: Stack) -> float:
 
 
 def postgres_home(host: StackHost) -> str:
-    """Return the home of the user postgres: Red Hat's if the files name it, or else Debian's."""
+    """Return the home of the user postgres: Red Hat's if the files name it, unless Debian's has that user's dotfiles."""
+    if host.matching("/var/lib/postgresql/.*"):
+        return "/var/lib/postgresql"
     is_red_hat = "/var/lib/pgsql" in _named_paths(host) + " ".join(host.files)
     return "/var/lib/pgsql" if is_red_hat else "/var/lib/postgresql"
 

@@ -238,11 +238,11 @@ class StackFailures(FailureCatalog):
                 timeline = tuple(replace(cut, params={"peers": ",".join(pools)}) for cut in timeline)
             if failure.origin == "weakness" and name != "client-without-timeouts":
                 yield replace(failure, drill=replace(failure.drill, route=self.route, timeline=timeline))
-        if self._facts["manager"] == "pgpool" and len(self.candidates()) > 1:
+        if not self._has_patroni and len(self.standbys) > 1:
             yield self.weakness(self._lagging_favourite())
 
     def _lagging_favourite(self) -> FailureMode:
-        """Return a failover in which the user's script must pass over the standby that Pgpool-II proposes."""
+        """Return a failover in which the standby that is first in line lacks commits that another has."""
         primary, standby = self.spec.primary().name, self.candidates()[0]
         return self.replaced(
             "lag-then-power-off",
