@@ -215,7 +215,7 @@ def failback_s(stack: Stack) -> float:
 
 
 def postgres_home(host: StackHost) -> str:
-    """Return the home of the user postgres: Red Hat's if the files name it, unless Debian's has that user's dotfiles."""
+    """Return the home of the user postgres: Red Hat's if the files name it, unless Debian's has dotfiles."""
     if host.matching("/var/lib/postgresql/.*"):
         return "/var/lib/postgresql"
     is_red_hat = "/var/lib/pgsql" in _named_paths(host) + " ".join(host.files)
