@@ -74,7 +74,7 @@ def telling_error(cluster: Cluster, host: str, since_ns: int, program: str = "")
     Args:
         program: Whose log to read. By default, those of the manager, PostgreSQL and the user's scripts are read.
     """
-    refusals = refusal_patterns(cluster)
+    refusals = () if program else refusal_patterns(cluster)
 
     def weight(line: LogExcerpt) -> tuple[bool, bool, bool]:
         is_refusal = any(pattern.search(line.text) for pattern in refusals)

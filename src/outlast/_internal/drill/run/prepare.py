@@ -206,8 +206,10 @@ def _check_tour(drill: DrillSpec, tour: TourStep, cluster: Cluster) -> None:
     }
     for key, is_stated in unsupported.items():
         if is_stated:
-            reason, hint = "cannot be used in this step of the tour", "remove it, or remove the key tour"
-            raise UnsuitableError(reason, file=f"drill {name}", key=key, hint=hint)
+            reason = "cannot be used in this step of the tour"
+            raise UnsuitableError(
+                reason, file=f"drill {name}", key=key, hint="remove it, or remove the key tour"
+            )
     program = drill.timeline[0].params.get("process")
     if tour.kind == "handover" and all(carrier.program != program for carrier in tour.carriers):
         raise UnsuitableError(
