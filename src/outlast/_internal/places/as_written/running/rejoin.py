@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
 from outlast._internal.base.errors import OutlastError
+from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.formats.units import BY_HAND, listed_units
+from outlast._internal.deployment.hosts import FIRST_BOOT
+from outlast._internal.deployment.services import services_of
 from outlast._internal.lab.interfaces.base import Cluster, Killable
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.places.as_written.guest.init import BOOTED
+from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.sandbox.hosts import root_of, run_on
 from outlast._internal.places.as_written.section import facts_of
 
 _BOOT_S: Final = 90.0
+_STARTS_SERVER: Final = re.compile(r"\bsystemctl .*\bstart postgres|\bpg_ctl(cluster)? .*\bstart\b")
 
 
 async def is_replaced_primary(cluster: Cluster, node: str) -> bool:
@@ -20,14 +26,28 @@ async def is_replaced_primary(cluster: Cluster, node: str) -> bool:
     facts = facts_of(cluster.spec)["hosts"][node]
     if "postgres" not in facts["units"] or "patroni" in facts["units"]:
         return False
-    is_standby = (root_of(cluster.lab, node) / facts["data"].lstrip("/") / "standby.signal").exists()
-    return not is_standby and (await cluster.view()).primary not in (None, node)
+    return not _is_standby(cluster, node) and (await cluster.view()).primary not in (None, node)
+
+
+def _is_standby(cluster: Cluster, node: str) -> bool:
+    data = facts_of(cluster.spec)["hosts"][node]["data"]
+    return (root_of(cluster.lab, node) / data.lstrip("/") / "standby.signal").exists()
+
+
+def _has_boot_script(cluster: Cluster, node: str) -> bool:
+    """Return whether another enabled unit runs a script that is meant to start PostgreSQL."""
+    (host,) = [host for host in stack_of(cluster.spec).hosts if host.name == node]
+    commands = [
+        line for service in services_of(host) if not service.program for line in service.unit.all("ExecStart")
+    ]
+    scripts = [host.text(word) for word in " ".join(commands).split() if word != FIRST_BOOT]
+    return any(_STARTS_SERVER.search(code_of(script)) for script in scripts)
 
 
 async def awaits_operator(cluster: Cluster, node: str) -> bool:
     """Return whether a node's PostgreSQL is down and only an operator may start it.
 
-    This applies only to a node without Patroni. Either the server's unit does not start at boot, or the node is a
+    This applies only to a node without Patroni. Either nothing starts the server at boot, or the node is a
     former primary and another node has taken over.
     """
     units, host = facts_of(cluster.spec)["hosts"][node]["units"], cluster.lab.hosts[node]
@@ -41,6 +61,8 @@ async def awaits_operator(cluster: Cluster, node: str) -> bool:
     try:
         await wait_for(booting, _BOOT_S, f"{node} to boot")
         by_hand = listed_units((await run_on(host, "cat", BY_HAND)).stdout)
+        if _is_standby(cluster, node) and _has_boot_script(cluster, node):
+            return False
     except (OutlastError, TimeoutError):
         return False
     if not isinstance(cluster, Killable) or await cluster.process_ids(node, "postgres"):
