@@ -40,12 +40,7 @@ class ReplicasEqual:
         if final is None:
             return no_final_read(self.name, True)
         absent = _absent(history, final)
-        roles = {seen.node: seen.role for seen in history.observations if seen.source == "node"}
-        rivals = [
-            node
-            for node in absent
-            if roles.get(node) == "primary" == roles.get(final.primary) and node != final.primary
-        ]
+        rivals = [node for node in absent if node in _other_primaries(history, final)]
         missing = [_missing(node, _NOT_BACK) for node in absent if node not in rivals]
         undemoted = [_missing(node, _SECOND_PRIMARY) for node in rivals]
         behind = [_behind(content, final) for content in final.contents if content.lsn < final.lsn]
@@ -123,6 +118,13 @@ def _absent(history: History, final: FinalRead) -> list[str]:
     seen = _observed(history, final) - excused_nodes(history.faults)
     read = {content.node for content in final.contents}
     return [*final.missing, *sorted((seen | {final.primary}) - read - set(final.missing))]
+
+
+def _other_primaries(history: History, final: FinalRead) -> set[str]:
+    """Return the nodes that were last seen as primaries beside the one that was read."""
+    roles = {seen.node: seen.role for seen in history.observations if seen.source == "node"}
+    primaries = {node for node, role in roles.items() if role == "primary"}
+    return primaries - {final.primary} if final.primary in primaries else set()
 
 
 def _missing(node: str, template: str) -> Evidence:
