@@ -59,7 +59,15 @@ async def _hold(proofs: StepProofs) -> tuple[OpenInjection, int, float | None]:
     fault = await faults.start_planned()
     since_ns = faults.record(fault).started_ns
     downtime_s = await proofs.downtime_s(since_ns)
-    if not isinstance(planned.heal, str):  # a primary that has lost the DCS goes on writing for a while
+
+    async def unreplaced() -> str:
+        primaries = set((await proofs.cluster.view()).primaries)
+        return "" if primaries.difference(fault.injection.targets) else "no other node is the primary"
+
+    # A commit does not end the fault, because a primary that has lost the DCS goes on writing for a while.
+    if planned.heal == "after_failover":
+        await proofs.wait(unreplaced, proofs.cluster.model.outage_s)
+    elif not isinstance(planned.heal, str):
         await asyncio.sleep(seconds_until(since_ns + int(planned.heal * NS_PER_S)))
     return fault, since_ns, None if await proofs.downtime_s(since_ns) is None else downtime_s
 
