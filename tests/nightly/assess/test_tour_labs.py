@@ -1,6 +1,9 @@
 """On real labs, a step of the tour fails exactly the duty that a mistake breaks, and passes a sound cluster."""
 
+import shutil
+
 import pytest
+import yaml
 from benchmarks.detection import CORPUS
 from benchmarks.detection_cases import DetectionCorpus
 from program import outlast
@@ -100,3 +103,19 @@ def test_five_nodes_with_one_synchronous_standby_do_not_survive_the_loss_of_two(
     options = ("--nodes", "5", "--set", "sync=strict", "--profile", "fast")
     assessment = assess("pg_auto_failover", "tour-without-pg-node-1-pg-node-2", *options)
     assert duties(assessment, "failed") == {("cluster", "2 hosts' loss is survived")}
+
+
+@pytest.mark.parametrize("synchronous", [True, False])
+def test_a_repeated_partition_shows_lost_writes_but_not_the_split_of_the_address(tmp_path, synchronous):
+    files = shutil.copytree(CORPUS / "clusters" / "patroni", tmp_path / "prod")
+    for file in files.glob("*/etc/keepalived/keepalived.conf"):
+        file.write_text(file.read_text().replace("garp_master_refresh 5", ""))
+    for file in files.glob("*/etc/patroni/patroni.yml"):
+        config = yaml.safe_load(file.read_text())
+        config["bootstrap"]["dcs"]["synchronous_mode"] = synchronous
+        if config["name"] == "db3":
+            config["watchdog"] = {"mode": "off"}
+        file.write_text(yaml.safe_dump(config))
+    (result,) = assess(files, "primary-partition-on-db3")["tested"]
+    assert (result["acked_lost"] == 0) == synchronous
+    assert 15 < result["outage_s"] < 40

@@ -261,7 +261,7 @@ rules:
     settings: {route: pgbouncer}
     cause: PgBouncer kept its server connections to {node} after it had become a standby; {outcome}.
     when:
-      - {log: client, at: second-half, match: 'in a read-only transaction'}
+      - *read-only
     remedy:
       - text: Run RECONNECT on PgBouncer after a failover or switchover, or lower pgbouncer.server_lifetime.
         risk: *more-logins

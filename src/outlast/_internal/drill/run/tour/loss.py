@@ -48,27 +48,46 @@ async def prove_loss(proofs: StepProofs) -> None:
 async def hold_fault(proofs: StepProofs) -> None:
     """Keep the timeline's fault until its healing is due and the clients write again. The drill's checks judge it."""
     await settle(proofs)
-    fault, _, _ = await _hold(proofs)
+    holders = await _holders(proofs)
+    fault = await proofs.faults.start_planned()
+    since_ns, targets = proofs.faults.record(fault).started_ns, fault.injection.targets
+
+    async def unreplaced() -> str:
+        primaries = set((await proofs.cluster.view()).primaries)
+        return "" if primaries.difference(targets) else "no other node is the primary"
+
+    # A commit does not end the fault, because a primary that has lost the DCS goes on writing for a while.
+    if proofs.faults.planned.heal == "after_failover":
+        await proofs.wait(unreplaced, proofs.cluster.model.outage_s)
+    await _wait_for_timer(proofs, since_ns)
+    if (await _holders(proofs) - holders).intersection(targets):
+        # Any VRRP backup that is cut off takes the address, and keeps the clients that still reach it. That is no
+        # effect of what sets this host apart, and the listed failure does not have it.
+        await asyncio.sleep(proofs.step.settle_s)
+    else:
+        await proofs.downtime_s(since_ns)
     await proofs.faults.heal(fault)
+    await proofs.downtime_s(since_ns)
     await asyncio.sleep(proofs.step.settle_s)
+
+
+async def _holders(proofs: StepProofs) -> set[str]:
+    addresses = {carrier.address for carrier in proofs.step.carriers}
+    return {host for address in addresses for host in await proofs.holders_of(address)}
+
+
+async def _wait_for_timer(proofs: StepProofs, since_ns: int) -> None:
+    heal = proofs.faults.planned.heal
+    if not isinstance(heal, str):
+        await asyncio.sleep(seconds_until(since_ns + int(heal * NS_PER_S)))
 
 
 async def _hold(proofs: StepProofs) -> tuple[OpenInjection, int, float | None]:
     """Inject the timeline's fault. Return it with its time, and the downtime or None if the clients are still down."""
-    faults, planned = proofs.faults, proofs.faults.planned
-    fault = await faults.start_planned()
-    since_ns = faults.record(fault).started_ns
+    fault = await proofs.faults.start_planned()
+    since_ns = proofs.faults.record(fault).started_ns
     downtime_s = await proofs.downtime_s(since_ns)
-
-    async def unreplaced() -> str:
-        primaries = set((await proofs.cluster.view()).primaries)
-        return "" if primaries.difference(fault.injection.targets) else "no other node is the primary"
-
-    # A commit does not end the fault, because a primary that has lost the DCS goes on writing for a while.
-    if planned.heal == "after_failover":
-        await proofs.wait(unreplaced, proofs.cluster.model.outage_s)
-    elif not isinstance(planned.heal, str):
-        await asyncio.sleep(seconds_until(since_ns + int(planned.heal * NS_PER_S)))
+    await _wait_for_timer(proofs, since_ns)
     return fault, since_ns, None if await proofs.downtime_s(since_ns) is None else downtime_s
 
 
