@@ -119,3 +119,17 @@ def test_a_repeated_partition_shows_lost_writes_but_not_the_split_of_the_address
     (result,) = assess(files, "primary-partition-on-db3")["tested"]
     assert (result["acked_lost"] == 0) == synchronous
     assert 15 < result["outage_s"] < 40
+
+
+def test_a_node_that_is_passed_over_is_blamed_with_the_managers_reason(tmp_path):
+    files = shutil.copytree(CORPUS / "clusters" / "patroni", tmp_path / "prod")
+    for file in files.glob("*/etc/patroni/patroni.yml"):
+        config = yaml.safe_load(file.read_text())
+        config["bootstrap"]["dcs"]["synchronous_mode"] = False
+        if config["name"] == "db2":
+            config["watchdog"]["device"] = "/dev/watchdgo"
+        file.write_text(yaml.safe_dump(config))
+    assessment = assess(files, TAKEOVER)
+    (failed,) = [duty for duty in assessment["coverage"] if duty["state"] == "failed"]
+    assert failed["host"] == "db2" and "Watchdog device is not usable" in failed["reason"]
+    assert any("patroni-watchdog-device" in finding["cause"] for finding in assessment["findings"])

@@ -108,7 +108,10 @@ def test_an_archiver_that_fails_only_on_the_first_primary_is_not_blamed_on_the_l
         f"db{number}.yml": PATRONI.replace("@", number) + f"  parameters: {{archive_command: {command}}}\n"
         for number, command in (("1", "test -f /mnt/mounted"), ("2", "test -f %p"))
     }
-    files = {name: text.replace("post_bootstrap:", "#") for name, text in files.items()}
+    files = {
+        name: text.replace("post_bootstrap:", "#").replace("ignore_slots:", "#")
+        for name, text in files.items()
+    }
     report = drill(tmp_path, SWITCHOVER, "--system", write(tmp_path / "files", files))
     assert still_works(report)["summary"].startswith("WAL archiving did not work while db1 was the primary")
     assert report["verdict"] == "fail" and "keeps failing in the lab" not in json.dumps(report)

@@ -164,7 +164,7 @@ def _no_remedy(finding: Confirmed, advice: ReportAdvice) -> str:
     if correction := predicted_advice(finding.predictions):
         return " ".join([*tried, correction])
     if finding.worst.has_failed_duty or finding.case.experiment.failure.repeats:
-        tried.append(differences_to_check(finding.case.review))
+        tried.append(differences_to_check(finding.case.review, finding.worst, finding.case.experiment))
     fallback = _SEE_DUTY if finding.worst.has_failed_duty else NO_KNOWN_SETTING
     return " ".join(filter(None, [*tried, advice.without_remedy(finding)])) or fallback
 
@@ -253,6 +253,7 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
     if (
         worst.found.keys() & {FindingKind.NO_FAILOVER, FindingKind.TWO_WRITERS}
         and not worst.recovered_unaided
+        and not (experiment.drill.tour and row.outage_ended)  # a step also heals the faults that prepare it
     ):
         note = "the outage lasted at least until Outlast healed the fault"
     else:

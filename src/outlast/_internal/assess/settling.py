@@ -80,10 +80,24 @@ def predicted_advice(items: Sequence[ReviewItem]) -> str:
     return " ".join(dict.fromkeys(sentence(item.correction) for item in items))
 
 
-def differences_to_check(review: Sequence[ReviewItem]) -> str:
-    """Return advice that points to where one host departs from all the others, or "" if none does."""
-    differing = [item for item in review if item.rule == _HOST_DIFFERS][:_DIFFERENCES_SHOWN]
-    return f"Check where the hosts differ. {predicted_cause(differing)}" if differing else ""
+def differences_to_check(review: Sequence[ReviewItem], run: RunOutcome, experiment: Experiment) -> str:
+    """Return advice that points to where a host that took part in a failure departs from all the others, or ""."""
+    involved = {experiment.failure.host}
+    for cell in run.duties:
+        if cell.state == "failed":
+            involved.update(cell.label.split(), [cell.host])
+    bystanders = {node.name for node in experiment.spec.nodes} - involved
+    differing = [
+        item
+        for item in review
+        if item.rule == _HOST_DIFFERS
+        and (WHOLE_CLUSTER in involved or bystanders.isdisjoint(item.file.split("/")))
+    ]
+    return (
+        f"Check where the hosts differ. {predicted_cause(differing[:_DIFFERENCES_SHOWN])}"
+        if differing
+        else ""
+    )
 
 
 def corrections_of(items: Sequence[ReviewItem]) -> list[Remedy]:

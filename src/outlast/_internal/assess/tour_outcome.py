@@ -35,6 +35,7 @@ def with_duties(outcome: RunOutcome, report: Document, experiment: Experiment) -
     found = dict(outcome.found)
     for kind, texts in reasons.items():
         found[kind] = replace(found.get(kind, Occurrence("")), summary="; ".join(texts))
+    duties = [_capped(duty, outcome.outage_s) for duty in duties]
     if FindingKind.SLOW_RECOVERY in found:
         duties = [_within_limit(duty, outcome, experiment.outage_limit_s) for duty in duties]
     outcome = replace(
@@ -86,6 +87,13 @@ def _kind(duty: HostDuty, outcome: RunOutcome) -> FindingKind:
         return FindingKind.SLOW_RECOVERY
     is_about_primary = duty.duty == TAKES_OVER or FindingKind.NO_FAILOVER in outcome.found
     return FindingKind.NO_FAILOVER if is_about_primary else FindingKind.SLOW_RECOVERY
+
+
+def _capped(duty: HostDuty, outage_s: float | None) -> HostDuty:
+    """Limit the downtime of a takeover or a handover, which includes the step's own probes, to that of the clients."""
+    if duty.downtime_s is None or outage_s is None or not keeps_writes_going(duty.duty):
+        return duty
+    return replace(duty, downtime_s=min(duty.downtime_s, outage_s))
 
 
 def _within_limit(duty: HostDuty, outcome: RunOutcome, limit_s: float) -> HostDuty:

@@ -64,6 +64,7 @@ async def test_each_hop_behind_a_virtual_address_is_blamed_for_its_own_mistake(r
         await shell(cluster, host, f"sed -i.sound '{edit}' {file}; systemctl reload {program}")
         await expect(cluster, blamed, words)
         await shell(cluster, host, f"mv {file}.sound {file}; systemctl reload {program}")
+        await expect(cluster, "")  # HAProxy ignores a reload that comes during another
     await shell(cluster, "db3", "systemctl stop pgbouncer")
     await expect(cluster, "db3 pgbouncer down")
     await shell(cluster, "db1", "sed -i '2i exit 0' /etc/keepalived/check-haproxy.sh; systemctl stop haproxy")

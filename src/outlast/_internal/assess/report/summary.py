@@ -18,7 +18,7 @@ from outlast._internal.assess.report.labels import is_simulated, tested_failures
 from outlast._internal.assess.report.wording import count, elapsed, listed, seconds
 from outlast._internal.base.lab_differences import ACCEPT_OPTION, SIMULATED_OPERATOR, decisive_summary
 from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind
-from outlast._internal.results.history.coverage import TOUR, is_tour_step
+from outlast._internal.results.history.coverage import TAKES_OVER, TOUR, is_tour_step
 from outlast._internal.results.report.review import counted
 
 _WHAT_HAPPENED: Final = {
@@ -80,7 +80,7 @@ def _result(assessment: Assessment) -> str:
         if _fix_passed_selection(assessment):
             fixes = "a fix passed the selected failures, and the rest of the list has yet to verify it"
         review = f" The review found {errors}." if errors else ""
-        return f"{subject} {_all_that_happened(failing)}; {fixes}{_patch_caveat(assessment)}.{also}{review}"
+        return f"{subject} {_all_that_happened(failing, assessment)}; {fixes}{_patch_caveat(assessment)}.{also}{review}"
     if errors:
         also = f" The configuration also has {exceptions}." if exceptions else ""
         return f"The review found {errors}; {_fixes(is_fixed, 1)}{_patch_caveat(assessment)}.{also}"
@@ -155,20 +155,25 @@ def _remarks(assessment: Assessment) -> Iterator[str]:
         yield f"the review found {warnings}"
     simulated = [finding for finding in assessment.findings if is_simulated(finding, assessment)]
     if confirmed := [finding for finding in by_severity(simulated) if finding.status == "confirmed"]:
-        yield f"in a drill that the simulation proposed, it {_all_that_happened(confirmed)}"
+        yield f"in a drill that the simulation proposed, it {_all_that_happened(confirmed, assessment)}"
     if suspected := len(simulated) - len(confirmed):
         yield f"{count(suspected, 'suspected finding')} {'is' if suspected == 1 else 'are'} unconfirmed"
 
 
-def _all_that_happened(findings: Iterable[AssessedFinding]) -> str:
-    return listed(list(dict.fromkeys(map(_what_happened, findings))))
+def _all_that_happened(findings: Iterable[AssessedFinding], assessment: Assessment) -> str:
+    return listed(list(dict.fromkeys(_what_happened(finding, assessment) for finding in findings)))
 
 
-def _what_happened(finding: AssessedFinding) -> str:
+def _what_happened(finding: AssessedFinding, assessment: Assessment) -> str:
     if is_intended_wait(finding):
         return "stopped writes until a repair, by design"
     if finding.kind is FindingKind.SLOW_RECOVERY and not finding.outage_ended:
         return "did not recover within the limit"
+    unpromoted = [
+        cell.host for cell in assessment.coverage if (cell.duty, cell.state) == (TAKES_OVER, "failed")
+    ]
+    if finding.kind is FindingKind.NO_FAILOVER and unpromoted:
+        return f"did not fail over to {' or '.join(unpromoted)}"
     return _WHAT_HAPPENED[finding.kind]
 
 

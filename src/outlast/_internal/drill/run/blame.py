@@ -28,6 +28,8 @@ _LASTING: Final = re.compile(
     r"|not support|not a child of|forked off|already been removed|pg_rewind: (error|fatal)|cannot bind"
 )
 """Matches the errors that do not pass with time."""
+_DIVERGED: Final = re.compile(r"not a child of|forked off")
+"""Matches what a standby logs because it was passed over, which does not explain why it was."""
 _SEVERE: Final = re.compile(r"(?i)\b(error|fatal|panic|critical|alert|failed|unable to|is down)\b")
 _ROUTINE: Final = re.compile(
     r"read-only transaction|database system is|administrator command|STATEMENT:|\.s\.PGSQL|^File \"|^raise "
@@ -65,7 +67,9 @@ def hop_line(hop: StuckHop, at_ns: int) -> LogExcerpt:
     return LogExcerpt(at_ns, hop.host, HOP_LOG, f"{hop.problem} {hop.program}: {hop.sentence}", last_ns=at_ns)
 
 
-def telling_error(cluster: Cluster, host: str, since_ns: int, program: str = "") -> str:
+def telling_error(
+    cluster: Cluster, host: str, since_ns: int, program: str = "", *, of_election: bool = False
+) -> str:
     """Return a sentence that quotes the most telling error that a host has logged since a monotonic time, or "".
 
     An error that does not pass with time is preferred, and then the manager's reason for not promoting the host. Among
@@ -73,12 +77,15 @@ def telling_error(cluster: Cluster, host: str, since_ns: int, program: str = "")
 
     Args:
         program: Whose log to read. By default, those of the manager, PostgreSQL and the user's scripts are read.
+        of_election: Whether the error is to explain why the host was not promoted.
     """
     refusals = () if program else refusal_patterns(cluster)
 
-    def weight(line: LogExcerpt) -> tuple[bool, bool, bool]:
-        is_refusal = any(pattern.search(line.text) for pattern in refusals)
-        return bool(_LASTING.search(line.text)), is_refusal, bool(_SEVERE.search(line.text))
+    def weight(line: LogExcerpt) -> tuple[bool, int, bool]:
+        is_lasting = _LASTING.search(line.text) and not (of_election and _DIVERGED.search(line.text))
+        # The most specific reasons are listed first.
+        ranks = [rank for rank, pattern in enumerate(reversed(refusals), 1) if pattern.search(line.text)]
+        return bool(is_lasting), max(ranks, default=0), bool(_SEVERE.search(line.text))
 
     errors = []
     other_logs = cluster.side_logs if isinstance(cluster, HasSideLogs) else ()

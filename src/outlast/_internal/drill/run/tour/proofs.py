@@ -20,7 +20,7 @@ from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.tour import HasRunbook, HasVirtualAddresses, WritesMarkers
 from outlast._internal.lab.interfaces.wait import Unmet
 from outlast._internal.results.checkers.overload import outage_grace_s
-from outlast._internal.results.history.coverage import FOLLOWS, HostDuty, hands_over, serves
+from outlast._internal.results.history.coverage import FOLLOWS, TAKES_OVER, HostDuty, hands_over, serves
 
 _PAUSE_S_MIN: Final = 0.05
 _PAUSE_S_MAX: Final = 1.0
@@ -79,7 +79,9 @@ class StepProofs:
         self, host: str, duty: str, reason: str, since_ns: int, label: str = "", program: str = ""
     ) -> None:
         """Record a failure, with the most telling error that the host, or one program, has logged since then."""
-        error = await asyncio.to_thread(telling_error, self.cluster, host, since_ns, program)
+        error = await asyncio.to_thread(
+            telling_error, self.cluster, host, since_ns, program, of_election=duty == TAKES_OVER
+        )
         self.fail(host, duty, f"{reason}. {error}".rstrip(". "), label)
 
     def check_may_go_on(self) -> None:

@@ -88,7 +88,7 @@ def _cause(lost: Sequence[FeatureState], lapses: Sequence[FeatureState]) -> Caus
             f"Every node rejoined and writes resumed, but the cluster did not restore {_names(lost)}."
         )
     if lapses:
-        sentences.append(f"Writes went on, but the cluster was left without {_names(lapses)}.")
+        sentences.append(f"The workload kept writing, but the cluster was left without {_names(lapses)}.")
     states = [*lost, *lapses]
     return Cause(
         rule=f"{states[0].kind}-lost",

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from outlast._internal.deployment.model.patroni import PatroniNode
+from outlast._internal.results.history.coverage import TAKES_OVER
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.subjects import each_patroni
 
@@ -102,6 +103,7 @@ def check_safety_margin(node: PatroniNode) -> Iterator[Problem]:
         good="watchdog:\n  device: /dev/watchdog",
         replaces="watchdog:",
     ),
+    duty=TAKES_OVER,
 )
 @each_patroni
 def check_watchdog_device(node: PatroniNode) -> Iterator[Problem]:
