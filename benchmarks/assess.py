@@ -153,7 +153,8 @@ def _assess(program: Sequence[str], *options: str) -> Measured:
             )
         ended = _ended_runs(runs)
         invalid = [run for run, live in ended.items() if live.verdict == "invalid"]
-        for run in invalid:  # print their reports before the stored runs are deleted
+        # The cluster is sound, so print the reports of surprises before the stored runs are deleted.
+        for run in (*invalid, *(run for run, live in ended.items() if live.verdict == "fail")):
             subprocess.run([*program, "report", str(run)], stdout=sys.stderr, check=False, timeout=60)
         out.seek(0)
         tested: list[dict[str, Any]] = json.load(out)["tested"]
