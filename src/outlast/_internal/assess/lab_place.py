@@ -23,11 +23,8 @@ from outlast._internal.drill.run.shared_lab import needs_first_primary
 from outlast._internal.experiments.campaigns.executor import Executor
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.hosts.state import new_run_folder
-from outlast._internal.lab.interfaces.assessment import AssessedProgram, FailureMode
+from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.lab.interfaces.registry import system
-from outlast._internal.results.history.assessment import (
-    UntestedItem,
-)
 
 OVERHEAD_S: Final = 12.0
 """The typical seconds that a run takes besides its workload: startup, the final read and removing the lab."""
@@ -80,19 +77,23 @@ class LabPlace(AssessedPlace):
     def capacity(self) -> int:
         return self.executor.places
 
-    async def run(self, run: PlacedRun) -> RunEnd:
-        labs, drill = self.executor, run.drill
+    def _arguments(self, run: PlacedRun) -> list[str]:
+        drill = run.drill
         settings = json.dumps(dict(run.settings), sort_keys=True)
         if settings not in self._packed:
             self._packed[settings] = self._packed_option(run.spec)
         arguments = ["drill", run.file, "--seed", str(run.seed), *self._packed[settings]]
         if drill.tour and drill.tour != run.failure.drill.tour:
             arguments += ["--set", f"tour.primary={json.dumps(drill.tour.primary)}"]
+        return arguments
+
+    async def run(self, run: PlacedRun) -> RunEnd:
+        labs, drill, arguments = self.executor, run.drill, self._arguments(run)
         if isinstance(labs, LocalLabs):
             if run.is_cpu_bound:
                 labs.protect(run.file)
             if run.may_reuse_lab:
-                kind = (settings, drill.route, *drill.workload)
+                kind = (json.dumps(dict(run.settings), sort_keys=True), drill.route, *drill.workload)
                 return await labs.run_sharing(arguments, kind, needs_first_primary(drill, run.spec))
         return await labs.run(arguments)
 
@@ -117,31 +118,6 @@ class LabPlace(AssessedPlace):
     async def leave(self) -> None:
         """Delete the copies of the user's files."""
         self._archives.close()
-
-
-class ProgramLabs(LabPlace):
-    """Runs the user's program through the failures that a client notices."""
-
-    tries_fixes = False
-    explores = False
-
-    def __init__(self, program: AssessedProgram) -> None:
-        super().__init__()
-        self._program = program
-
-    def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
-        return [failure.mode for failure in self._program.failures]
-
-    def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
-        return self._program.untested
-
-    async def run(self, run: PlacedRun) -> RunEnd:
-        """Run a drill in a new lab, because the program may leave anything behind in one."""
-        return await super().run(replace(run, may_reuse_lab=False, is_cpu_bound=False))
-
-
-def labs_for(program: AssessedProgram | None) -> LabPlace:
-    return ProgramLabs(program) if program else LabPlace()
 
 
 def on_free_ports(spec: ClusterSpec) -> ClusterSpec:

@@ -135,7 +135,7 @@ class LocalLabs:
     """
 
     def __init__(self, server: ForkServer, jobs: int | None, stores: Path) -> None:
-        self._server, self._jobs, self._stores = server, jobs, stores
+        self._server, self.jobs, self._stores = server, jobs, stores
         self._cores = capacity.cores()
         self._load = capacity.LoadMeter(WINDOW_S)
         self._first_free_bytes = capacity.free_bytes()
@@ -150,8 +150,8 @@ class LocalLabs:
     @property
     def places(self) -> int:
         """The current concurrency limit: the number of runs in progress plus the number that may start now."""
-        if self._jobs:
-            return self._jobs
+        if self.jobs:
+            return self.jobs
         phases, idle = list(map(_phase, self._runs)), self._cores - self._load.busy_cores()
         if -math.inf < idle < SATURATED_CORES and len(phases) > self._cores:
             # The CPU is saturated, so the labs use more than their reservations. Start no new lab.
@@ -195,7 +195,7 @@ class LocalLabs:
             kind: A key that is equal for drills that can use the same lab.
             needs_first_primary: Whether the drill requires a lab that still has its original primary.
         """
-        if self._jobs == 1:
+        if self.jobs == 1:
             return await self.run(words)
         fitting = [spare for spare in self._spares if spare.kind == kind]
         if needs_first_primary:
@@ -228,7 +228,7 @@ class LocalLabs:
 
     def _have_labs_outgrown_memory(self) -> bool:
         """Return whether the lab of a run that has just ended is one too many, now that the labs have grown."""
-        if self._jobs or len(self._runs) + len(self._spares) < LABS_PER_CORE * self._cores:
+        if self.jobs or len(self._runs) + len(self._spares) < LABS_PER_CORE * self._cores:
             return False
         return self._first_free_bytes - capacity.free_bytes() > BYTES_PER_CORE * self._cores
 

@@ -18,6 +18,7 @@ from outlast._internal.results.checkers.durability.lost_cause import CAUSES
 from outlast._internal.results.checkers.lab_differences import DIFFERENCES_CHECK
 from outlast._internal.results.checkers.terms import split_brain_clause
 from outlast._internal.results.history.assessment import FindingKind, TimelineEvent
+from outlast._internal.results.history.comparison import ComparedMeasure
 from outlast._internal.results.history.coverage import DUTIES, HostDuty
 from outlast._internal.results.history.features import ALREADY_BROKEN, STILL_WORKS
 from outlast._internal.results.history.review import SERVER_REVIEW, ReviewItem
@@ -126,6 +127,8 @@ class RunOutcome:
     has_primary: bool = True
     on_reused_lab: bool = False
     is_program_error: bool = False
+    compared: tuple[ComparedMeasure, ...] = ()
+    not_compared: tuple[str, ...] = ()
     is_inapplicable: bool = False
     unchecked: tuple[str, ...] = ()
     duties: tuple[HostDuty, ...] = ()

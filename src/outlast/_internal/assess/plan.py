@@ -8,12 +8,13 @@ from dataclasses import dataclass, replace
 
 from outlast._internal.assess.budget import WIND_DOWN_S
 from outlast._internal.assess.experiment import Experiment, experiment_of
-from outlast._internal.assess.lab_place import labs_for, on_free_ports
+from outlast._internal.assess.lab_place import on_free_ports
 from outlast._internal.assess.place import (
     AssessedPlace,
     ExcludedFailure,
 )
 from outlast._internal.assess.program import program_experiment
+from outlast._internal.assess.program_labs import labs_for
 from outlast._internal.assess.request import AssessmentRequest
 from outlast._internal.assess.schedule import Estimates
 from outlast._internal.assess.selection import FailureSelection

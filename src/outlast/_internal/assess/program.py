@@ -13,11 +13,13 @@ from outlast._internal.assess import after_healing
 from outlast._internal.assess.experiment import Experiment, experiment_of
 from outlast._internal.assess.outcome import DATA_KINDS, Occurrence, RunOutcome, outcome_of
 from outlast._internal.assess.timeline import Document, timeline_of
+from outlast._internal.base.documents import value_of
 from outlast._internal.base.wording import sentence
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.assessment import ProgramFailure
 from outlast._internal.results.checkers.lab_differences import DIFFERENCES_CHECK
 from outlast._internal.results.history.assessment import FindingKind
+from outlast._internal.results.history.comparison import ComparedMeasure
 from outlast._internal.results.history.programs import HEADLINE
 from outlast._internal.results.report.program import UNCHECKED_LOCK
 
@@ -86,8 +88,15 @@ def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcom
         # that its absence from `found` does not count as a pass.
         open_kinds.add(FindingKind.SLOW_RECOVERY)
     undecided.sort(key=lambda check: check["name"] not in _OF_THE_EXPERIMENT)
+    program = report.get("program") or {}
+    compared = tuple(value_of(ComparedMeasure, measure) for measure in program.get("compared", ()))
+    is_doubtful = any(measure.result != "same" for measure in compared)
     return replace(
         usual,
+        compared=compared,
+        not_compared=tuple(program.get("not_compared", ())),
+        # A difference that stayed doubtful may be real, so the luck of another run must not hide it.
+        is_refused=is_doubtful and report["verdict"] == "unknown",
         found=found,
         open_kinds=frozenset(open_kinds - found.keys()),
         gap=undecided[0]["summary"].partition("\n")[0] if undecided else "",

@@ -229,6 +229,8 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
         recovery_s=max((run.recovery_s for run in timed if run.recovery_s is not None), default=None),
         accepted=case.is_accepted_by_name,
         guesses=experiment.failure.guesses if experiment.place.has_labs else (),
+        compared=worst.compared,
+        not_compared=worst.not_compared,
         downtime_accepted=case.is_downtime_accepted,
         accepted_kinds=tuple(finding.kind for finding in case.findings() if finding.is_accepted_by_name),
     )

@@ -6,10 +6,10 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-from outlast._internal.assess.lab_place import labs_for
 from outlast._internal.assess.outline import outline_of
 from outlast._internal.assess.plan import plan_of, spec_to_run
 from outlast._internal.assess.planning.start import forecast_start
+from outlast._internal.assess.program_labs import labs_for
 from outlast._internal.assess.request import AssessmentRequest
 from outlast._internal.assess.runner import PlanRunner
 from outlast._internal.assess.status import TrialStatus

@@ -38,6 +38,7 @@ class SteadyCommits:
 def _without_servers(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(session, "CommitWatch", lambda *_: SteadyCommits())
     monkeypatch.setattr(session, "ActivityWatch", lambda *_: SimpleNamespace(fault_ns=0, last_seen=list))
+    monkeypatch.setattr(session, "OutputWatch", lambda *_: SimpleNamespace(control=None))
     monkeypatch.setattr(session, "known_secrets", lambda _cluster: [])
     monkeypatch.setattr(session, "client_bin_dir", lambda _cluster: None)
     monkeypatch.setattr(environment, "program_environment", lambda *_, is_lab: {"PATH": ""})

@@ -10,7 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from outlast._internal.assess.attached.place import AttachedPlace, PlaceRequest
-from outlast._internal.assess.lab_place import LabPlace, ProgramLabs
+from outlast._internal.assess.lab_place import LabPlace
 from outlast._internal.assess.local_labs import local_labs
 from outlast._internal.assess.objectives import BUDGET_S, read_objectives
 from outlast._internal.assess.outline import outline_of
@@ -24,6 +24,7 @@ from outlast._internal.assess.planning.hints import other_ways
 from outlast._internal.assess.planning.listener import AssessmentListener
 from outlast._internal.assess.planning.program import read_program
 from outlast._internal.assess.planning.start import forecast_start
+from outlast._internal.assess.program_labs import ProgramLabs
 from outlast._internal.assess.request import AssessmentRequest, StartForecast
 from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.base.clock import now_ns
@@ -82,7 +83,7 @@ class Planner:
         arguments, started_ns = self._arguments, now_ns()
         place: LabPlace
         if arguments.program:
-            subject, program = read_program(arguments)
+            subject, program = read_program(arguments, self._objectives.rto_s)
             place = ProgramLabs(program)
             request = replace(self._request(subject, place), review=(), program=program)
         else:

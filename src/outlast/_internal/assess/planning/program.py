@@ -35,13 +35,13 @@ _DEFAULTS: Final = (
 )
 
 
-def read_program(arguments: AssessArguments) -> tuple[AssessedCluster, AssessedProgram]:
+def read_program(arguments: AssessArguments, rto_s: float | None) -> tuple[AssessedCluster, AssessedProgram]:
     """Return the cluster on which the program runs, and the program's failures. Raises ConfigError."""
     for_cluster, for_program = split_overrides(arguments.overrides())
     spec = _cluster(arguments.sources, for_cluster)
     template = _template(arguments, for_program)
     check_workloads(plan_drill(template, None).drill, spec)
-    catalog = ProgramCatalog(spec, template)
+    catalog = ProgramCatalog(spec, template, rto_s)
     program = AssessedProgram(
         redacted_command(arguments.program), tuple(catalog.failures()), tuple(catalog.untested())
     )
@@ -84,5 +84,9 @@ def _template(arguments: AssessArguments, overrides: Sequence[str]) -> DrillSpec
             "an assessment never assists the program",
             key="--set workload.command.unassisted",
             hint="if production sets it, add --set workload.command.env.PGTARGETSESSIONATTRS=read-write",
+        )
+    if any("control" in load.params for load in drill.workload.values()):
+        raise ConfigError(
+            "an assessment makes its own control run", key="workload.command.control", hint="remove it"
         )
     return replace(drill, checks={})

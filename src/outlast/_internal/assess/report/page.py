@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from outlast._internal.assess.report import duties, recovery, summary, with_fix, wording
+from outlast._internal.assess.report import comparison, duties, recovery, summary, with_fix, wording
 from outlast._internal.assess.report.before_after import before_after
 from outlast._internal.assess.report.changes import (
     diff_lines,
@@ -40,6 +40,7 @@ def html(assessment: Assessment) -> str:
         guesses=guess_marks(listed_failures(assessment)),
         with_guesses=with_guesses,
         duties=duties,
+        comparison=comparison,
         setbacks=setback_lines(assessment),
         rows=recovery.recovery_rows(assessment),
         footnotes=recovery.footnotes(assessment),

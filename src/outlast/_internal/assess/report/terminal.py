@@ -18,6 +18,7 @@ from outlast._internal.assess.report.changes import (
     steps_of,
 )
 from outlast._internal.assess.report.columns import add_columns
+from outlast._internal.assess.report.comparison import add_comparison
 from outlast._internal.assess.report.duties import duty_names
 from outlast._internal.assess.report.duty_table import add_duty_table, duty_items
 from outlast._internal.assess.report.exceptions import (
@@ -116,6 +117,7 @@ def _program_summary(console: Console, assessment: Assessment) -> Lines:
     add_summary_table(out, assessment, len(assessment.tested))
     for failure in assessment.tested:
         out.prose(sentence(failure.note), "yellow", (f"{failure.name}: ", "yellow"))
+    add_comparison(out, assessment)
     for entry in finding_entries(assessment):
         _finding(out, entry, verbose=False, is_programs=True)
     _limits(out, assessment, verbose=True)
@@ -153,6 +155,7 @@ def _overview(console: Console, assessment: Assessment, verbose: bool) -> Lines:
     add_differences(out, assessment.differences)
     _duties(out, assessment, verbose)
     _recovery_table(out, assessment, verbose)
+    add_comparison(out, assessment, verbose=True)
     add_before_after(out, assessment)
     return out
 

@@ -155,10 +155,15 @@ class _DrillDriver(RunDriver):
     async def drive(self) -> None:
         async with self._sampled():
             await self._timeline()
-        await self._resumed()
+        has_resumed, subject = await self._resumed(), self._subject
+        if starts_ns := [record.started_ns for record in self.records]:
+            limit_s = float(self._drill.checks.get("outage_s") or subject.cluster.model.outage_s)
+            due_ns = max(starts_ns) + int(limit_s * NS_PER_S)
+            for program in subject.load.programs.values():
+                await program.compare(min(starts_ns), due_ns, has_resumed=has_resumed)
         self._is_complete = True
 
-    async def _resumed(self) -> None:
+    async def _resumed(self) -> bool:
         subject = self._subject
         has_resumed = await outlast_outage(
             subject.load,
@@ -169,6 +174,7 @@ class _DrillDriver(RunDriver):
         )
         if not has_resumed:
             await subject.note_stuck_hop()
+        return has_resumed
 
     async def _clients_recovered(self, fault: FaultRecord) -> bool:
         subject = self._subject

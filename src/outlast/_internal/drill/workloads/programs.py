@@ -47,6 +47,15 @@ class ProgramRun(Protocol):
         The extra time allows for pauses that the program makes anyway, such as between scheduled jobs.
         """
 
+    async def compare(self, fault_ns: int, due_ns: int, *, has_resumed: bool) -> None:
+        """After the faults, observe the program for as long as a comparison with its control run needs, if it has one.
+
+        Args:
+            fault_ns: When the first fault began.
+            due_ns: When the limit on downtime passes.
+            has_resumed: False if the wait for the program's work has already timed out.
+        """
+
     async def drain(self) -> None:
         """Let the program finish the work that it has accepted. This is not called if the run was cut short."""
 

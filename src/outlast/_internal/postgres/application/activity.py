@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import json
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -16,12 +16,15 @@ from outlast._internal.lab.clusters.service_registry import log_files
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.supervisor import supervised_task
 from outlast._internal.lab.interfaces.wait import stop_polling
+from outlast._internal.postgres.application.control.observation import ControlObservation
+from outlast._internal.postgres.application.growing_files import GrowingFiles
 from outlast._internal.postgres.application.process_samples import ProcessSample
 from outlast._internal.postgres.application.process_work import SETTLED_NS, ProcessWork
-from outlast._internal.postgres.application.server_errors import ServerErrors
+from outlast._internal.postgres.application.server_errors import ServerErrors, kind_of
 from outlast._internal.postgres.application.server_samples import INTERVAL_S, ServerSampler
 from outlast._internal.postgres.application.watch import CommitWatch
 from outlast._internal.results.checkers.programs.steady_state import Rhythm, is_stuck, rhythm_of
+from outlast._internal.results.history.comparison import MeasureKind
 from outlast._internal.results.history.steady_state import (
     ErrorSeries,
     PartKind,
@@ -48,21 +51,23 @@ class ActivityWatch:
         since_ns: When the program started to work.
         fault_ns: When the first fault is due.
         error: Why the program's connections could not be observed, or "".
+        control: The link with a control run, if there is one. What also ends or fails there need not recover.
     """
 
     def __init__(self, cluster: Cluster, file: Path, watch: CommitWatch, secrets: Sequence[str]) -> None:
         self._secrets = secrets
         self._cluster = cluster
         self._file = file
-        self._offset = 0
-        self._servers = ServerSampler(cluster, watch.tables.is_programs)
+        self._files = GrowingFiles()
+        self._trace = watch.trace
+        self._servers = ServerSampler(cluster, watch.tables.is_programs, watch.trace)
         self._watch = watch
         self._tasks: list[asyncio.Task[None]] = []
         self._executables: list[tuple[int, dict[str, int]]] = []
         self._connected: set[str] = set()
         self._notified: list[tuple[int, int]] = []
         self._connections: list[tuple[int, int]] = []
-        self._work = ProcessWork()
+        self._work = ProcessWork(watch.trace)
         self._errors = ServerErrors()
         self._waits: list[SocketWait] = []
         self._open_waits: dict[int, SocketWait] = {}
@@ -70,6 +75,7 @@ class ActivityWatch:
         self._steady: tuple[int, list[tuple[int, int]]] = (0, [])
         self.since_ns = self.fault_ns = 0
         self.error = ""
+        self.control: ControlObservation | None = None
 
     def start(self) -> None:
         """Begin to sample the servers."""
@@ -85,7 +91,11 @@ class ActivityWatch:
             at_ns = now_ns()
             for node in self._cluster.spec.nodes:
                 if node.name in self._cluster.lab.hosts:  # the drill may be removing the node
-                    self._errors.read(node.name, log_files(self._cluster, node.name).values(), at_ns)
+                    logs = log_files(self._cluster, node.name).values()
+                    for message, count in Counter(self._errors.read(node.name, logs, at_ns)).items():
+                        redacted = redacted_log(message, self._secrets)
+                        self._trace.count(MeasureKind.ERRORS, kind_of(redacted), at_ns, count, redacted)
+            self._read()
             await asyncio.sleep(INTERVAL_S)
 
     async def stop(self) -> None:
@@ -150,7 +160,10 @@ class ActivityWatch:
 
     def _rhythms(self, fault_ns: int, from_ns: int = 0) -> list[tuple[ProgramPart, Rhythm]]:
         parts = self._parts(fault_ns, from_ns)
-        return [(part, rhythm) for part in parts if (rhythm := rhythm_of(part, self.since_ns, fault_ns))]
+        rhythms = [(part, rhythm) for part in parts if (rhythm := rhythm_of(part, self.since_ns, fault_ns))]
+        if self.control is None:
+            return rhythms
+        return [(part, rhythm) for part, rhythm in rhythms if self.control.is_regular(part, rhythm.pause_ns)]
 
     def _new_errors(
         self, fault_ns: int, rhythms: Sequence[tuple[ProgramPart, Rhythm]]
@@ -161,7 +174,9 @@ class ActivityWatch:
         if not fault_ns:
             return
         for series in self._errors.new_series(self.since_ns, fault_ns, pause_ns):
-            yield replace(series, message=redacted_log(series.message, self._secrets))
+            message = redacted_log(series.message, self._secrets)
+            if not (self.control and self.control.has_error(kind_of(message))):
+                yield replace(series, message=message)
 
     def _parts(self, fault_ns: int, from_ns: int = 0) -> Iterator[ProgramPart]:
         for name in sorted(self._connected):
@@ -202,14 +217,8 @@ class ActivityWatch:
 
     def _read(self) -> None:
         """Read the complete lines that the worker has appended to the sample file since the last call."""
-        if not self._file.exists():
-            return
-        with self._file.open("rb") as file:
-            file.seek(self._offset)
-            for line in file:
-                if line.endswith(b"\n"):
-                    self._offset += len(line)
-                    self._add(json.loads(line))
+        for sample in self._files.new_records(self._file):
+            self._add(sample)
 
     def _add(self, sample: ProcessSample) -> None:
         for connection in sample["connections"]:  # a process may have put a secret into its own title
@@ -223,6 +232,9 @@ class ActivityWatch:
         self._connected.update(connection["executable"] for connection in sample["connections"])
         self._notified.append((at_ns, sum(connection["is_notified"] for connection in sample["connections"])))
         self._work.add(sample)
+        self._trace.set_levels(MeasureKind.PROCESSES, at_ns, sample["executables"])
+        self._trace.set_levels(MeasureKind.SESSIONS, at_ns, {"": len(sample["connections"])})
+        self._trace.count(MeasureKind.NOTIFICATIONS, "", *self._notified[-1])
         ended, self._open_waits = self._open_waits, {}
         for connection in sample["connections"]:
             if since_ns := connection["waits_since_ns"]:

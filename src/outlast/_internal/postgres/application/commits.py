@@ -139,7 +139,7 @@ class TermCommits:
             for xid in commit.xids:
                 self._recorded_ns.setdefault(xid, commit.clock_ns)
             if (what := written(commit.changes)).author is not Author.OTHER:
-                self._seen.append(self._observe(commit._replace(changes=frozenset()), what))
+                self._seen.append(self._observe(commit._replace(changes=frozenset(), rows=()), what))
         self._in_doubt = [
             self._observe(prepare, what, is_prepare=True)
             for prepare in decoder.in_doubt.values()

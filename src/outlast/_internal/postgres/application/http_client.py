@@ -12,6 +12,7 @@ import json
 import queue
 import socket
 import threading
+import zlib
 from collections.abc import Mapping, Sequence
 from http.client import HTTPConnection, HTTPException, IncompleteRead
 from pathlib import Path
@@ -20,9 +21,11 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from outlast._internal.base.clock import now_ns
+from outlast._internal.base.private_files import write_private
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.workloads.config import WorkerConfig
 from outlast._internal.postgres.application.http_settings import NUMBER_VARIABLE, Request, map_texts
+from outlast._internal.postgres.application.response_traits import ObservedResponse, traits_of
 from outlast._internal.postgres.clients.line_protocol import OPEN_MAX
 from outlast._internal.postgres.clients.own_program import CLIENTS, POLL_S
 from outlast._internal.results.history.heartbeat import Heartbeat
@@ -33,6 +36,7 @@ from outlast._internal.results.history.recorder import Recorder
 _FINISH_NS: Final = NS_PER_S
 """How long the requests that are in flight may still take when the workload ends."""
 _CHUNK_BYTES: Final = 1 << 16
+_DESCRIBED_BYTES: Final = 1 << 20
 _FORM_REDIRECTS: Final = (302, 303)
 
 
@@ -51,6 +55,8 @@ class _Exchange:
         self._variables = variables
         self._connection = HTTPConnection(*request.address, timeout=timeout_s)
         self._socket: socket.socket | None = None
+        self.response = (0, "", b"")
+        """The status, the Location header and the start of the body."""
         self.sent_ns = now_ns()
         self.deadline_ns = self.sent_ns + int(timeout_s * NS_PER_S)
 
@@ -104,10 +110,12 @@ class _Exchange:
             {**headers, "Connection": "close"},
         )
         with self._connection.getresponse() as response:
+            content = response.read(_DESCRIBED_BYTES)
             while response.read(_CHUNK_BYTES):
                 pass
             if response.length:  # bytes are missing, and read(size) does not raise for a truncated body
                 raise IncompleteRead(b"")
+            self.response = response.status, response.getheader("Location", ""), content
             return response.status
 
 
@@ -119,6 +127,7 @@ class HttpClient:
             history.
         rate_per_s: How many times per second each request is sent.
         variables: The values for ``$NAME`` in headers and bodies.
+        responses: The file to which the traits of each successful response are appended, if any.
     """
 
     def __init__(
@@ -128,7 +137,9 @@ class HttpClient:
         rate_per_s: float,
         timeout_s: float,
         variables: Mapping[str, str],
+        responses: Path | None = None,
     ) -> None:
+        self._responses = responses
         self._requests = requests
         self._interval_ns = int(NS_PER_S / (rate_per_s * len(requests)))
         self._timeout_s = timeout_s
@@ -178,9 +189,15 @@ class HttpClient:
         exchange = _Exchange(self._requests[key], variables, self._timeout_s)
         self._waiting[exchange] = client = self._free.pop()
         self._recorder.invoke(client, self._function, number, exchange.sent_ns, key)
-        threading.Thread(
-            target=lambda: self._answers.put((exchange, *exchange.run(), now_ns())), daemon=True
-        ).start()
+        threading.Thread(target=self._exchange, args=(exchange, key, number), daemon=True).start()
+
+    def _exchange(self, exchange: _Exchange, key: int, number: int) -> None:
+        outcome, error = exchange.run()
+        self._answers.put((exchange, outcome, error, now_ns()))
+        if self._responses and outcome is Outcome.OK:
+            traits, checksum = traits_of(*exchange.response), zlib.crc32(exchange.response[-1])
+            line = json.dumps(ObservedResponse(now_ns(), key, number, traits, checksum))
+            write_private(self._responses, f"{line}\n", append=True)
 
     def _collect(self, until_ns: int) -> None:
         """Wait for a response, but not past ``until_ns``. Then record all responses and timeouts that have occurred."""

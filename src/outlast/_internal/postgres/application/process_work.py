@@ -10,7 +10,9 @@ from operator import itemgetter
 from typing import Final
 
 from outlast._internal.base.units import NS_PER_S
+from outlast._internal.postgres.application.control.trace import ActivityTrace
 from outlast._internal.postgres.application.process_samples import ProcessSample
+from outlast._internal.results.history.comparison import MeasureKind
 from outlast._internal.results.history.steady_state import PartKind, ProgramPart
 
 SETTLED_NS: Final = 3 * NS_PER_S
@@ -55,7 +57,8 @@ _Series = Sequence[tuple[int, _ProcessUse]]
 class ProcessWork:
     """Tracks how actively each process used its long-lived connections."""
 
-    def __init__(self) -> None:
+    def __init__(self, trace: ActivityTrace | None = None) -> None:
+        self._trace = trace or ActivityTrace()
         self._samples: list[tuple[int, Mapping[str, _ProcessUse]]] = []
 
     def add(self, sample: ProcessSample) -> None:
@@ -73,6 +76,11 @@ class ProcessWork:
                 if connection["waits_since_ns"]:
                     use.blocked_ns = max(use.blocked_ns, connection["opened_ns"])
         self._samples.append((sample["at_ns"], dict(uses)))
+        for name, use in uses.items():
+            self._trace.count(MeasureKind.QUERIES, name, sample["at_ns"], use.replies)
+            self._trace.count(
+                MeasureKind.BUSY_SESSIONS, name, sample["at_ns"], len(use.busy) / _SECOND_SAMPLES
+            )
 
     def parts(self, since_ns: int, fault_ns: int, locks: int, from_ns: int = 0) -> Iterator[ProgramPart]:
         """Yield, for each process name, the times at which the processes of that name counted as working.

@@ -6,7 +6,6 @@ that the process does no useful work.
 
 from __future__ import annotations
 
-import contextlib
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
@@ -15,20 +14,15 @@ from pathlib import Path
 from typing import Final
 
 from outlast._internal.base.units import NS_PER_S
+from outlast._internal.postgres.application.growing_files import GrowingFiles
 from outlast._internal.results.history.steady_state import ErrorSeries
 
-_READ_BYTES: Final = 256 << 10
-"""The most bytes that are read from a log at once.
-
-Only the newest bytes are read, because a flood of errors is repetitive.
-"""
 _MESSAGE_CHARS: Final = 200
 _LEEWAY_NS: Final = 2 * NS_PER_S
 _ENTRY: Final = re.compile(r"\b(ERROR|STATEMENT|FATAL|WARNING|LOG|CONTEXT(?=:.* at RAISE)):  (.*(?:\n\t.*)*)")
 """Matches the log entries that are needed to pair an ERROR with the STATEMENT that follows it.
 
-An ERROR counts only if the next match is its STATEMENT. The pattern also matches the CONTEXT line of a RAISE, which
-comes between the two. Errors that the program's own SQL functions raise are therefore ignored.
+The pattern also matches the CONTEXT line of a RAISE, which comes between the two.
 """
 _VALUES: Final = re.compile(r'"[^"]*"|\d+')
 _NOT_THE_PROGRAMS: Final = re.compile(
@@ -45,38 +39,43 @@ _DUE_TO_LOAD: Final = re.compile(
 
 def errors_in(log: str) -> Iterator[str]:
     """Yield the message of each error in a PostgreSQL log that may show a broken part of the program."""
+    for message, is_raised in _failed_statements(log):
+        if not is_raised and not _DUE_TO_LOAD.search(message):
+            yield message
+
+
+def _failed_statements(log: str) -> Iterator[tuple[str, bool]]:
+    """Yield the message of each of the program's errors, and whether its own SQL function raised it."""
     for (level, message), (next_level, statement) in pairwise(_ENTRY.findall(log)):
-        is_failed_statement = level == "ERROR" and next_level == "STATEMENT"
         if (
-            is_failed_statement
+            level == "ERROR"
+            and next_level in ("STATEMENT", "CONTEXT")
             and not _NOT_THE_PROGRAMS.search(statement)
-            and not _DUE_TO_LOAD.search(message)
         ):
-            yield message.partition("\n")[0][:_MESSAGE_CHARS]
+            yield message.partition("\n")[0][:_MESSAGE_CHARS], next_level == "CONTEXT"
+
+
+def kind_of(message: str) -> str:
+    return _VALUES.sub("", message)
 
 
 class ServerErrors:
     """The times at which each kind of error was logged. Quoted names and numbers do not change the kind."""
 
     def __init__(self) -> None:
-        self._offsets: dict[Path, int] = {}
+        self._files = GrowingFiles()
         self._seen: defaultdict[str, list[tuple[int, str, str]]] = defaultdict(list)
         """For each kind of error: the time, the node and the last such message of each ``read`` that found it."""
 
-    def read(self, node: str, logs: Iterable[Path], at_ns: int) -> None:
-        """Record the errors that a node has logged since the previous call."""
-        messages = [message for log in logs for message in errors_in(self._new_text(log))]
-        for kind, message in {_VALUES.sub("", message): message for message in messages}.items():
-            self._seen[kind].append((at_ns, node, message))
+    def read(self, node: str, logs: Iterable[Path], at_ns: int) -> list[str]:
+        """Record the errors that a node has logged since the previous call.
 
-    def _new_text(self, log: Path) -> str:
-        with contextlib.suppress(OSError), log.open("rb") as file:
-            size = log.stat().st_size
-            start = self._offsets.get(log, size)
-            self._offsets[log] = size
-            file.seek(max(start if start <= size else 0, size - _READ_BYTES))
-            return file.read(size - file.tell()).decode(errors="replace")
-        return ""
+        Return all of them, including those that only a control run can show to be unusual.
+        """
+        text = "\n".join(map(self._files.new_text, logs))
+        for kind, message in {kind_of(message): message for message in errors_in(text)}.items():
+            self._seen[kind].append((at_ns, node, message))
+        return [message for message, _ in _failed_statements(text)]
 
     def new_series(self, since_ns: int, fault_ns: int, pause_ns: int) -> Iterator[ErrorSeries]:
         """Yield each series of errors since the fault at ``fault_ns``.

@@ -16,7 +16,9 @@ from outlast._internal.base.clock import now_ns
 from outlast._internal.base.errors import HostError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.interfaces.base import Cluster, HasServers
+from outlast._internal.postgres.application.control.trace import ActivityTrace
 from outlast._internal.postgres.servers.views import WRITTEN_TIMELINE, Connection, fetch_within
+from outlast._internal.results.history.comparison import MeasureKind
 from outlast._internal.results.history.steady_state import PartKind
 
 INTERVAL_S: Final = 1.0
@@ -31,7 +33,9 @@ SELECT CASE WHEN pg_is_in_recovery() THEN 0 ELSE {WRITTEN_TIMELINE} END,
         FROM pg_stat_get_activity(NULL)),
        ARRAY(SELECT concat_ws(' ', pid, CASE objsubid WHEN 1 THEN (classid::int8 << 32 | objid::int8)::text
                                                       ELSE format('(%s, %s)', classid, objid) END)
-             FROM pg_locks WHERE locktype = 'advisory' AND granted)
+             FROM pg_locks WHERE locktype = 'advisory' AND granted),
+       (SELECT coalesce(extract(epoch FROM max(clock_timestamp() - xact_start)), 0)::float8
+        FROM pg_stat_get_activity(NULL) WHERE backend_type = 'client backend' AND application_name <> 'outlast')
 """
 _TABLES: Final = """
 SELECT coalesce(pg_partition_root(relid), relid)::regclass::text,
@@ -81,10 +85,11 @@ class ServerSampler:
             another workload.
     """
 
-    def __init__(self, cluster: Cluster, is_programs: Callable[[str], bool]) -> None:
+    def __init__(self, cluster: Cluster, is_programs: Callable[[str], bool], trace: ActivityTrace) -> None:
         assert isinstance(cluster, HasServers)
         self._cluster = cluster
         self._is_programs = is_programs
+        self._trace = trace
         self._timeline = 1
         self.held: list[HeldSample] = []
         self.used_ns: defaultdict[tuple[PartKind, str], list[int]] = defaultdict(list)
@@ -111,11 +116,12 @@ class ServerSampler:
         state, timeout_s = _ServerState(), scaled(_TIMEOUT_S)
         connection.prepare_threshold = 1
         while True:
-            ((timeline, queries, locks),) = await fetch_within(connection, _SESSIONS, timeout_s)
+            ((timeline, queries, locks, oldest_s),) = await fetch_within(connection, _SESSIONS, timeout_s)
             is_newest_primary = timeline >= self._timeline
             if is_newest_primary:
                 self._timeline = timeline
                 self._note_held(state, queries, set(locks))
+                self._trace.set_levels(MeasureKind.OLDEST_TRANSACTION, now_ns(), {"": oldest_s})
             self._note_used(state, await fetch_within(connection, _TABLES, timeout_s), is_newest_primary)
             await asyncio.sleep(INTERVAL_S)
 
@@ -126,6 +132,8 @@ class ServerSampler:
                 listeners[pid] = channels if state.queries.get(pid) == query else listeners.get(pid, [])
         keys = sorted(lock.partition(" ")[2] for lock in locks & state.locks)
         self.held.append(HeldSample(now_ns(), len(listeners), list(filter(None, listeners.values())), keys))
+        self._trace.set_levels(MeasureKind.LISTEN, now_ns(), {"": len(listeners)})
+        self._trace.set_levels(MeasureKind.LOCK, now_ns(), {"": len(keys)})
         state.queries, state.listeners, state.locks = queries, listeners, locks
 
     def _note_used(self, state: _ServerState, rows: list[tuple[Any, ...]], counts_writes: bool) -> None:
@@ -135,6 +143,7 @@ class ServerSampler:
             earlier_reads, *earlier_writes = (state.counters or {}).get(table, (0, 0, 0, 0))
             if reads > earlier_reads:
                 self.used_ns[PartKind.READS, table].append(at_ns)
+                self._trace.count(MeasureKind.READS, table, at_ns, reads - earlier_reads)
             for change, count, earlier in zip(_CHANGES, writes, earlier_writes, strict=True):
                 if counts_writes and count > earlier:
                     self.used_ns[PartKind.WRITES, f"{change} {table}"].append(at_ns)

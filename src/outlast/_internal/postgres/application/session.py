@@ -40,6 +40,7 @@ from outlast._internal.postgres.application import (
     worker,
 )
 from outlast._internal.postgres.application.activity import ActivityWatch
+from outlast._internal.postgres.application.output_watch import OutputWatch
 from outlast._internal.postgres.application.primary_name import PrimaryName
 from outlast._internal.postgres.application.recorded import attempts, own_attempts, with_commits
 from outlast._internal.postgres.application.settings import ProgramSettings
@@ -90,6 +91,10 @@ class ProgramSession:
         self._activity = (
             ActivityWatch(self._cluster, samples, self._watch, self._secrets) if self._watch else None
         )
+        self._printed = (
+            OutputWatch(self._cluster, self._watch, settings, self._secrets) if self._watch else None
+        )
+        self._control = self._printed.control if self._printed else None
         self._drain_file = self._host.folder / f"{config.name}{worker.DRAIN_SUFFIX}"
         self._is_drained = True
         self._awaits_parts = False
@@ -117,6 +122,7 @@ class ProgramSession:
             http=[list(request) for request in settings.http],
             http_rate_per_s=settings.http_rate,
             http_timeout_s=settings.http_timeout,
+            describes_responses=bool(settings.control),
         )
         self.env = {**WORKER_ENV, worker.VARIABLE: json.dumps(application)}
 
@@ -144,8 +150,10 @@ class ProgramSession:
         await sql_checks.check_queries(self._cluster, primary, self._config.workload, self._settings)
         if self._watch:
             await self._watch.start()
-        if self._activity:
+        if self._activity and self._printed:
+            self._activity.control = self._control
             self._activity.start()
+            self._printed.start(self._log, self._drain_file.with_suffix(worker.RESPONSES_SUFFIX))
 
     async def _set_up(self) -> None:
         path = self._host.folder / f"{self._config.name}.json"
@@ -183,7 +191,7 @@ class ProgramSession:
             if not unready and (
                 len(moments) > 1
                 or self._reported_ns(ops)
-                or (first_fault_s is None and (is_connected or ends))
+                or (first_fault_s is None and not self._control and (is_connected or ends))
             ):
                 await self._learn(first_fault_s)
                 if first_fault_s is not None and (failure := _first_failure(self._recent_ops())):
@@ -216,6 +224,8 @@ class ProgramSession:
             return
         # Backdate the observation by a second, so that it includes the commit that showed the program to be working.
         activity.since_ns = now_ns() - NS_PER_S
+        if self._control:
+            self._control.since_ns, self._control.is_control = activity.since_ns, first_fault_s is None
         is_planned = first_fault_s is not None and math.isfinite(first_fault_s)
         lead_s = first_fault_s if first_fault_s is not None and is_planned else 0.0
         self._awaits_parts = is_planned
@@ -265,6 +275,8 @@ class ProgramSession:
         worked_ns = self._reported_ns(ops)
         if not attempts(ops, self._config).any():
             worked_ns = max([worked_ns, *(times[-1] for times in self._work_ns())])
+            if self._control and self._control.has_finished:
+                worked_ns = now_ns()
         parts = self._activity.last_seen() if self._activity and self._awaits_parts else []
         return min([worked_ns, *(last_ns for last_ns, _ in parts)])
 
@@ -277,6 +289,10 @@ class ProgramSession:
             # downtime limit.
             return max(slack_ns, due_ns - self._activity.fault_ns)
         return slack_ns
+
+    async def compare(self, fault_ns: int, due_ns: int, *, has_resumed: bool) -> None:
+        if self._control:
+            await self._control.observe(fault_ns, due_ns, has_resumed=has_resumed)
 
     async def drain(self) -> None:
         """If the program has other processes and SQL checks, stop its main process and let the others catch up."""
@@ -338,8 +354,9 @@ class ProgramSession:
 
     async def stop(self) -> None:
         """Stop watching the servers, and store the program's output."""
-        if self._activity:
+        if self._activity and self._printed:
             await self._activity.stop()
+            await self._printed.stop()
         if self._watch:
             await self._watch.stop()
             self._name.stop()
@@ -372,6 +389,8 @@ class ProgramSession:
             steady_state=self._activity.recorded(first_fault_ns(history)) if self._activity else None,
             requests=http_settings.labels(settings.http),
         )
+        if self._activity and self._printed and history.faults:
+            history, record = self._printed.completed(history, record, self._activity.since_ns)
         if history.final is not None:
             cluster, node = self._cluster, history.final.primary
             invariants = [

@@ -121,6 +121,12 @@ COMMAND: Final = (
     Parameter(
         "private_directory", "bool", None, "discard what the program writes to its directory, after the run"
     ),
+    Parameter(
+        "control",
+        "string",
+        None,
+        "a file in which a drill without faults records the program, and with which a drill with faults compares it",
+    ),
     *http_settings.PARAMETERS,
     *SHARED,
     Parameter(
@@ -155,6 +161,7 @@ class ProgramSettings:
     restart: bool = False
     unassisted: bool = False
     private_directory: bool = False
+    control: str = ""
     env: Mapping[str, str] = field(default_factory=dict)
     http: Sequence[http_settings.Request] = ()
     http_rate: float = 0

@@ -8,6 +8,7 @@ Sources: PostgreSQL's xlog_internal.h, xlogrecord.h, heapam_xlog.h, xact.h and m
 from __future__ import annotations
 
 import struct
+from collections import defaultdict
 from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple
 
@@ -59,6 +60,7 @@ class Commit(NamedTuple):
         clock_ns: The record's timestamp, by the server's wall clock.
         xids: The ID of the transaction, followed by the IDs of its subtransactions.
         prepare: The PREPARE TRANSACTION that a COMMIT PREPARED completes.
+        rows: How often it made each change. A batch of COPY counts once.
     """
 
     lsn: int
@@ -66,6 +68,7 @@ class Commit(NamedTuple):
     xids: tuple[int, ...]
     changes: frozenset[Change]
     prepare: Commit | None = None
+    rows: tuple[tuple[Change, int], ...] = ()
 
     @property
     def relations(self) -> frozenset[Relation]:
@@ -93,7 +96,7 @@ class Decoder:
     def __init__(self, read: Callable[[int], bytes], prepared: dict[int, Commit] | None = None) -> None:
         self._read = read
         self._magic = 0
-        self._written: dict[int, set[Change]] = {}
+        self._written: defaultdict[int, defaultdict[Change, int]] = defaultdict(lambda: defaultdict(int))
         self._prepared = {} if prepared is None else prepared
         self.in_doubt: dict[int, Commit] = {}
         """The transactions that this WAL prepares, but neither commits nor rolls back."""
@@ -137,12 +140,12 @@ class Decoder:
             _, xid, info, manager = _RECORD.unpack_from(record)
             operation = info & 0x70
             if kind := _ROW_CHANGES.get((manager, operation)):
-                self._written.setdefault(xid, set()).add((kind, self._first_relation(record)))
+                self._written[xid][kind, self._first_relation(record)] += 1
             elif manager == _LOGICAL_MESSAGE:
                 at = _main_data(record)
                 database, is_transactional = _MESSAGE_HEADER.unpack_from(record, at)
                 if is_transactional and not record.startswith(_OWN_PREFIX, at + _MESSAGE_HEADER.size):
-                    self._written.setdefault(xid, set()).add(("insert", (database, MESSAGES)))
+                    self._written[xid]["insert", (database, MESSAGES)] += 1
             elif manager != _XACT:
                 continue
             elif operation == _COMMIT:
@@ -153,7 +156,7 @@ class Decoder:
                 commit = self._commit(record, xid, has_details=True)
                 self.in_doubt.pop(commit.xids[0], None)
                 if prepare := self._prepared.get(commit.xids[0]):
-                    commit = commit._replace(changes=prepare.changes, prepare=prepare)
+                    commit = commit._replace(changes=prepare.changes, prepare=prepare, rows=prepare.rows)
                 if operation == _COMMIT_PREPARED:
                     yield commit
 
@@ -197,8 +200,11 @@ class Decoder:
         return self._finish((xid, *children), clock_us)
 
     def _finish(self, xids: tuple[int, ...], clock_us: int) -> Commit:
-        changes = frozenset[Change]().union(*[self._written.pop(xid, ()) for xid in xids])
-        return Commit(self.lsn, (clock_us + _EPOCH_2000_US) * 1000, xids, changes)
+        rows = tuple(
+            counted for xid in xids if xid in self._written for counted in self._written.pop(xid).items()
+        )
+        changes = frozenset(change for change, _ in rows)
+        return Commit(self.lsn, (clock_us + _EPOCH_2000_US) * 1000, xids, changes, None, rows)
 
 
 def _main_data(record: bytes) -> int:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
@@ -19,9 +19,11 @@ from outlast._internal.lab.interfaces.base import Cluster, HasServers
 from outlast._internal.lab.interfaces.supervisor import supervised_task
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.postgres.application.commits import TermCommits, Transaction, surviving_end
+from outlast._internal.postgres.application.control.trace import ActivityTrace
 from outlast._internal.postgres.application.sampling import INTERVAL_S, PrimarySampler, Term
 from outlast._internal.postgres.application.tables import Tables
-from outlast._internal.postgres.application.wal import Commit, Decoder, Relation
+from outlast._internal.postgres.application.wal import Change, Commit, Decoder, Relation
+from outlast._internal.results.history.comparison import MeasureKind
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.op import Outcome
 from outlast._internal.results.history.programs import commit_function
@@ -30,6 +32,8 @@ from outlast._internal.results.history.recorder import Recorder
 _START_TIMEOUT_S: Final = 20.0
 _LIVE_COMMITS_MAX: Final = 10
 """The limit on the program's commits that are decoded live, per primary and interval. It saves CPU time."""
+COMPARED_COMMITS_MAX: Final = 300
+"""That limit in a run whose rates are compared with those of another."""
 _REFRESH_S: Final = 0.25
 _STOP_NS: Final = 1_000_000_000
 
@@ -72,11 +76,13 @@ class CommitWatch:
         self._unnamed: dict[Relation, str] = {}
         self._looked_up: set[Relation] = set()
         self.tables = tables
+        self.trace = ActivityTrace()
+        self.live_commits_max = _LIVE_COMMITS_MAX
         self.sampler = PrimarySampler(cluster, Path(config.ops_folder).parent)
         self.work_ns: defaultdict[str, list[int]] = defaultdict(list)
-        """The times at which the program was seen to commit, by table.
+        """The times at which the program was seen to commit, by change, such as "insert TABLE".
 
-        For each table, at most one time is recorded per primary and sampling interval.
+        For each change, at most one time is recorded per primary and sampling interval.
         """
 
     async def start(self) -> None:
@@ -209,18 +215,24 @@ class CommitWatch:
 
     def _new_work(self, term: Term, decoder: Decoder) -> list[int]:
         xids: list[int] = []
-        tables: set[str] = set()
+        rows, start, scale = Counter[Change](), max(decoder.lsn, term.wal.start), 1.0
         if decoder.lsn == term.wal.end:
             return xids
-        for commit in decoder.commits(max(decoder.lsn, term.wal.start), term.wal.end):
+        written = cache(self.tables.written)
+        for commit in decoder.commits(start, term.wal.end):
             unknown = self.tables.unknown(commit.relations) - self._looked_up
             self._unnamed |= dict.fromkeys(unknown, term.node)
-            if not unknown and (written := self.tables.written(commit.changes)).is_work:
+            if not unknown and written(commit.changes).is_work:
                 xids.append(commit.xids[0])
-                tables.update(written.tables)
-                if len(xids) == _LIVE_COMMITS_MAX:
-                    decoder.lsn = term.wal.end
+                for change, count in commit.rows:
+                    rows[change] += count
+                if len(xids) == self.live_commits_max:  # these stand for the rest of the interval
+                    scale, decoder.lsn = (term.wal.end - start) / (decoder.lsn - start), term.wal.end
                     break
-        for table in tables:
-            self.work_ns[table].append(term.wal.growth[-1][1])
-        return xids
+        for change, count in rows.items():
+            for name in written(frozenset([change])).changes:
+                at_ns = term.wal.growth[-1][1]
+                self.trace.count(MeasureKind.WRITES, name, at_ns, count * scale)
+                if self.work_ns[name][-1:] != [at_ns]:
+                    self.work_ns[name].append(at_ns)
+        return xids[:_LIVE_COMMITS_MAX]

@@ -39,10 +39,11 @@ VARIABLE: Final = "OUTLAST_APPLICATION"
 HOSTS_FILE: Final = "application-hosts"
 DRAIN_SUFFIX: Final = ".drain"
 SAMPLES_SUFFIX: Final = ".samples"
-"""The suffixes of two files beside the worker's configuration.
+RESPONSES_SUFFIX: Final = ".responses"
+"""The suffixes of three files beside the worker's configuration.
 
 The drain file tells the worker to stop the main process and keep the others running. The worker writes its periodic
-samples of the application's processes to the samples file.
+samples of the application's processes to the samples file, and the traits of its HTTP responses to the third.
 """
 
 
@@ -64,6 +65,7 @@ class Application(TypedDict):
     http: list[list[Any]]
     http_rate_per_s: float
     http_timeout_s: float
+    describes_responses: bool
 
 
 def _copy_hosts() -> None:
@@ -119,7 +121,9 @@ def _set_up(commands: list[list[str]], folder: str, env: dict[str, str]) -> int:
 
 
 @contextlib.contextmanager
-def _sending_requests(config: WorkerConfig, application: Application, env: dict[str, str]) -> Iterator[None]:
+def _sending_requests(
+    config: WorkerConfig, file: Path, application: Application, env: dict[str, str]
+) -> Iterator[None]:
     """Send the drill's HTTP requests during the block.
 
     The history records them as the operations of one more process of the application.
@@ -134,6 +138,7 @@ def _sending_requests(config: WorkerConfig, application: Application, env: dict[
         application["http_rate_per_s"],
         application["http_timeout_s"],
         env,
+        file.with_suffix(RESPONSES_SUFFIX) if application["describes_responses"] else None,
     )
     with ThreadPoolExecutor(1) as thread:
         thread.submit(client.run)
@@ -179,7 +184,7 @@ def _run(config: WorkerConfig, file: Path, application: Application, env: dict[s
             running.append(threads.submit(workers[0].run))
             # Python runs signal handlers in this thread. A signal that is delivered to another thread would not
             # interrupt a blocking wait here, so these loops poll.
-            with _sending_requests(config, application, env):
+            with _sending_requests(config, file, application, env):
                 while not stopped.is_set() and not drain.exists():
                     time.sleep(POLL_S)
             workers[0].stop()

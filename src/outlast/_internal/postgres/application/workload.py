@@ -44,12 +44,13 @@ class ApplicationWorkload(ProgramWorkload):
         return ProgramSettings.read(self.name, self.parameters, given)
 
     def check_program(self, specs: Sequence[WorkloadSpec]) -> None:
+        from outlast._internal.postgres.application.control.trace import check_control_file
         from outlast._internal.postgres.application.environment import check_runnable
 
-        check_runnable(
-            self.name,
-            self._settings(next(workload for workload in specs if workload.name == self.name).params),
-        )
+        settings = self._settings(next(workload for workload in specs if workload.name == self.name).params)
+        check_runnable(self.name, settings)
+        if settings.control:
+            check_control_file(Path(settings.control))
 
     def program_paths(self, spec: WorkloadSpec) -> list[str]:
         settings = self._settings(spec.params)
@@ -117,12 +118,13 @@ class ApplicationWorkload(ProgramWorkload):
 
         stated = next(workload for workload in specs if workload.name == self.name).params
         settings = self._settings(stated)
-        if settings.learn and isinstance(context.cluster, ConfinesLoad):
-            raise ConfigError(
-                "has no effect on an attached cluster, where the steady state is not observed",
-                key=f"workload.{self.name}.learn",
-                hint="remove it, or use a lab",
-            )
+        for name in ("learn", "control"):
+            if getattr(settings, name) and isinstance(context.cluster, ConfinesLoad):
+                raise ConfigError(
+                    "has no effect on an attached cluster, where the steady state is not observed",
+                    key=f"workload.{self.name}.{name}",
+                    hint="remove it, or use a lab",
+                )
         if endpoint_of(context.cluster.spec):
             if stated.get("unassisted") is False:
                 raise ConfigError(

@@ -25,6 +25,7 @@ ALLOWANCE_S: Final = 30.0
 
 The value is the time for which a JVM caches DNS results by default.
 """
+_LONG_MAX_S: Final = 60.0
 _DOWN_S: Final = 3
 _COMMIT_WAIT_S: Final = 20
 _READ_ONLY_MIN_S: Final = 10.0
@@ -43,12 +44,13 @@ class ProgramCatalog:
 
     Args:
         template: A drill whose workload is the program.
+        rto_s: The downtime that the user accepts, and that the program must therefore be able to wait out.
 
     Raises:
         UnavailableError: The cluster cannot fail over.
     """
 
-    def __init__(self, spec: ClusterSpec, template: DrillSpec) -> None:
+    def __init__(self, spec: ClusterSpec, template: DrillSpec, rto_s: float | None = None) -> None:
         own = {failure.drill.name: failure for failure in system(spec.system).failures(spec)}
         if "switchover" not in own:
             raise UnavailableError(
@@ -56,6 +58,7 @@ class ProgramCatalog:
                 hint="omit the cluster to use the preset managed, or add nodes",
             )
         self._spec = spec
+        self._long_s = min(rto_s or ALLOWANCE_S, _LONG_MAX_S)
         self._workload = template.workload
         self._usual = own["switchover"]
         self._endpoint = endpoint_of(spec)
@@ -67,6 +70,7 @@ class ProgramCatalog:
             "The primary loses power, and its connections go silent",
             step("host_power_off", "primary", "after_failover"),
         )
+        yield self._long_outage()
         yield self._read_only_primary()
         move = str(self._usual.drill.timeline[0].action)
         yield self._failure("switchover", "A planned switchover", _action(move))
@@ -89,6 +93,14 @@ class ProgramCatalog:
                 "add --set 'workload.command.stored_ids=SELECT order_number FROM your_table', with a column that your "
                 "program fills, and not a serial one",
             )
+
+    def _long_outage(self) -> ProgramFailure:
+        if self._endpoint:
+            outage = step("stop_all_start_all", "all", self._long_s)
+        else:  # a real manager may need an operator after a full stop, which says nothing about the program
+            outage = step("net_partition", "client", self._long_s)
+        title = f"The database is unavailable for {self._long_s:g} s"
+        return self._failure("long-outage", title, outage, is_brief=True)
 
     def _read_only_primary(self) -> ProgramFailure:
         failure = self._failure(
@@ -124,7 +136,7 @@ class ProgramCatalog:
             "title": title,
             "route": route or self._usual.drill.route,
             "timeline": [entry],
-            "duration": START_S + _DOWN_S + WATCH_S,
+            "duration": START_S + _LONG_MAX_S + WATCH_S,
             "recovery": self._usual.drill.recovery_s,
         }
         drill = replace(stored_drill(document, f"failure {name}"), workload=self._workload, until="recovered")

@@ -8,6 +8,7 @@ from enum import StrEnum
 from typing import Final, Literal
 
 from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.results.history.comparison import ComparedMeasure
 from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.review import ReviewItem
 
@@ -152,6 +153,8 @@ class TestedFailure:
             "".
         guesses: What the lab supplied in place of something that the files do not show, if this result depends on
             it. Each is a clause that starts with "the lab".
+        compared: How the user's program ended, beside its control run.
+        not_compared: What that comparison could not observe.
     """
 
     # Keep pytest from collecting this class, whose name starts with "Test".
@@ -178,6 +181,8 @@ class TestedFailure:
     remaining_risk: str = ""
     downtime_accepted: bool = False
     guesses: tuple[str, ...] = ()
+    compared: tuple[ComparedMeasure, ...] = ()
+    not_compared: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from outlast._internal.results.history.steady_state import SteadyState
+from outlast._internal.results.history.comparison import ControlComparison
+from outlast._internal.results.history.steady_state import ErrorSeries, SteadyState
 
 OUTPUT_FILE: Final = "output.log"
 COMMITS_SUFFIX: Final = "-commits"
@@ -30,6 +31,9 @@ PROGRAM_CAUSES: Final = (
     "program-lost-lock",
     "program-repeats-error",
     "program-retried-commit",
+    "program-pool-exhausted",
+    "program-never-commits",
+    "program-unlike-control",
 )
 """The IDs of the causes that lie in the user's program.
 
@@ -95,6 +99,8 @@ class ProgramRecord:
             attached cluster, and in runs of earlier releases.
         requests: The label of each HTTP request that Outlast sent repeatedly to the program.
         assistance: A description of any help that Outlast gave the program and that may have hidden a bug.
+        printed_errors: The errors that the program printed repeatedly after the first fault.
+        comparison: How the end of the run compares with a control run, if there was one.
     """
 
     workload: str
@@ -115,3 +121,5 @@ class ProgramRecord:
     steady_state: SteadyState | None = None
     requests: tuple[str, ...] = ()
     assistance: str = ""
+    printed_errors: tuple[ErrorSeries, ...] = ()
+    comparison: ControlComparison | None = None

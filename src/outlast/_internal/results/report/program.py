@@ -13,6 +13,7 @@ from outlast._internal.base.documents import Documented
 from outlast._internal.base.wording import joined, plural
 from outlast._internal.results.checkers.programs.downtime import RECOVERED_AFTER, RECOVERY
 from outlast._internal.results.checkers.programs.losses import CommitCounts, listed
+from outlast._internal.results.history.comparison import ComparedMeasure
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.http import RequestCounts, requests_to
 from outlast._internal.results.history.programs import OUTPUT_FILE, ProgramRecord, commit_function
@@ -42,6 +43,8 @@ class ProgramReport(Documented):
     assistance: str = ""
     failures_observed: bool = True
     has_unchecked_lock: bool = False
+    compared: tuple[ComparedMeasure, ...] = ()
+    not_compared: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, history: History, checks: Sequence[CheckResult], store: Path) -> ProgramReport | None:
@@ -52,6 +55,7 @@ class ProgramReport(Documented):
         gap = next(
             (piece.details for check in checks for piece in check.evidence if RECOVERY in piece.details), {}
         )
+        comparisons = [record.comparison for record in history.programs if record.comparison]
         late_s = gap.get(RECOVERED_AFTER)
         return cls(
             sum(counted.committed for counted in counts) if counts else None,
@@ -68,12 +72,20 @@ class ProgramReport(Documented):
             next((record.assistance for record in history.programs if record.assistance), ""),
             all(history.ops.f_is(record.workload).any() for record in history.programs),
             any(map(_has_unchecked_lock, history.programs)),
+            tuple(measure for comparison in comparisons for measure in comparison.measures),
+            tuple(text for comparison in comparisons for text in comparison.unobserved),
         )
 
     @property
     def notes(self) -> list[tuple[str, str]]:
         """Additional lines for the report, such as what was not checked, as (label, text) pairs."""
         notes = [("HTTP", f"{counted.request}: {counted.text}") for counted in self.http]
+        notes += [
+            ("Compared" if measure.result == "same" else measure.result.capitalize(), measure.text)
+            for measure in self.compared
+        ]
+        if self.not_compared:
+            notes.append(("Not compared", joined(self.not_compared)))
         if self.unchecked:
             notes.append(("Not checked", joined(self.unchecked)))
         if self.has_unchecked_lock:

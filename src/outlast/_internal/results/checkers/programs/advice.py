@@ -59,6 +59,19 @@ GENERAL: Final = {
         "If the connection breaks during COMMIT, the transaction may have been committed. "
         "Give each operation a unique key, and retry with INSERT ... ON CONFLICT ... DO UPDATE."
     ),
+    "program-pool-exhausted": (
+        "The wait for a connection already times out, but the pool does not replace the connections that it lost. "
+        "Make sure that each one is closed or given back when its query fails or gets no answer, even if that query is "
+        "the BEGIN of a library's transaction helper. The pool must also never stop trying to reconnect. If a library "
+        "does either for you, look for a newer release."
+    ),
+    "program-never-commits": (
+        "Open each new connection with the same settings as the first, such as autocommit, and end every transaction."
+    ),
+    "program-unlike-control": (
+        "Look for what the error left behind: a thread that ended or was started twice, a connection that was not "
+        "replaced, a session setting that was not repeated, or a fallback or a backoff that is never reset."
+    ),
     "program-slow-to-recover": (
         "Look for a long pause between attempts to reconnect, a long timeout, or a cached DNS answer, "
         "and limit each to a few seconds."

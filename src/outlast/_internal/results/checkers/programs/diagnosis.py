@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from itertools import pairwise
 from typing import Final
 
@@ -12,13 +13,17 @@ from outlast._internal.base.wording import joined, plural, rounded_seconds
 from outlast._internal.results.checkers.causes.cause import Cause
 from outlast._internal.results.checkers.durability.writes import seconds_in
 from outlast._internal.results.checkers.programs.advice import advice
-from outlast._internal.results.checkers.programs.steady_state import repeated_errors
+from outlast._internal.results.checkers.programs.steady_state import MARGIN_NS, repeated_errors
+from outlast._internal.results.history.comparison import described_writes
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.programs import ProgramRecord
 from outlast._internal.results.history.steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait
 
 _READ_ONLY: Final = re.compile(r"cannot execute \w.* (in a read-only transaction|during recovery)")
-_PREPOSITIONS: Final = {"insert": "inserts into", "update": "updates of", "delete": "deletes from"}
+_NAMED_ERROR: Final = re.compile(r"[a-z](Error|Exception|Timeout)\b")
+_POOL_TIMEOUT: Final = re.compile(
+    r"(?is)(?=.*time(d )?out)(?=.*(pool|acquir|checkout|trying to connect|get a conn))"
+)
 _MISSED_SAMPLE_NS: Final = 18 * NS_PER_S // 10
 
 
@@ -27,12 +32,7 @@ def described_part(part: ProgramPart | ErrorSeries) -> str:
     if isinstance(part, ErrorSeries):
         return f"the queries that kept failing on {part.node}"
     if part.kind is PartKind.WRITES:
-        change, _, table = part.name.partition(" ")
-        return (
-            f"{_PREPOSITIONS[change]} {table}"
-            if table and change in _PREPOSITIONS
-            else f"writes to {part.name}"
-        )
+        return described_writes(part.name)
     return {
         PartKind.PROCESSES: f"{plural(part.count, 'process', 'processes')} of {part.name}",
         PartKind.LISTEN: f"LISTEN on {part.name}",
@@ -73,6 +73,42 @@ def downtime_cause(
         back_ns: When the cluster accepted writes again.
         ended: Whether the program's downtime ended before the run did.
     """
+    printed = printed_error(record, back_ns)
+    drivers = set(record.steady_state.drivers if record.steady_state else ())
+    # With the other drivers, the advised timeouts close the socket, so a wait shows that they are missing.
+    lacks_timeouts = waits and drivers and "node-postgres" not in drivers
+    if _POOL_TIMEOUT.match(printed) and not lacks_timeouts:
+        held = f" The fault left {described_waits(record, waits)}." if waits else ""
+        sentence = (
+            f"Your program's pool is exhausted: it gave out no connection, although new ones worked.{held}"
+        )
+        return quoting(cause_in_program(record, "program-pool-exhausted", sentence), printed)
+    return quoting(_observed_cause(history, record, parts, waits, back_ns=back_ns, ended=ended), printed)
+
+
+def printed_error(record: ProgramRecord, back_ns: int) -> str:
+    """Return the error that a program kept printing for longest after the cluster was back, or ""."""
+    errors = [series for series in record.printed_errors if series.until_ns > back_ns + MARGIN_NS]
+    last_ns = max((series.until_ns for series in errors), default=0)
+    lines = [series.message for series in errors if series.until_ns > last_ns - MARGIN_NS]
+    return max(lines, key=lambda line: bool(_NAMED_ERROR.search(line)), default="")
+
+
+def quoting(cause: Cause, printed: str) -> Cause:
+    if printed in cause.sentence:
+        return cause
+    return replace(cause, sentence=f'{cause.sentence.rstrip(".")}. Its output keeps repeating "{printed}".')
+
+
+def _observed_cause(
+    history: History,
+    record: ProgramRecord,
+    parts: Sequence[ProgramPart],
+    waits: Sequence[SocketWait],
+    *,
+    back_ns: int,
+    ended: bool,
+) -> Cause:
     if waits:
         processes = joined(sorted({wait.process for wait in waits}))
         longest_s = max(min(wait.until_ns, history.end_ns) - wait.since_ns for wait in waits) / NS_PER_S

@@ -31,6 +31,7 @@ from outlast._internal.results.checkers.programs.steady_state import (
     rhythm_of,
     stuck_connections,
 )
+from outlast._internal.results.history.comparison import ControlComparison
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.op import I64, NEVER, NONE, Mask, Outcome
 from outlast._internal.results.history.programs import ProgramRecord, commit_function
@@ -85,10 +86,16 @@ class ProgramOutage(Outage):
         if not history.programs or not (reported | committed).any():
             return Outage.of_workload(self, history)
         work_ns = np.sort(ops.complete_ns[reported | committed])
-        usual_ns = _pause_before_faults_ns(history, record, work_ns)
+        control = record.comparison if record.comparison and not reported.any() else ControlComparison()
+        usual_ns = max(_pause_before_faults_ns(history, record, work_ns), control.pause_ns)
         if reason := _untested(history, record, work_ns, usual_ns):
             return Finding(self.name, Verdict.INVALID, reason, limit=self.limit)
         history = _while_running(history, work_ns)
+        if control.has_finished:
+            if work_ns[-1] < max(fault.at_ns for fault in history.faults) + NS_PER_S:
+                summary = "your program's work ended at the time of the fault, as in the control run; give it more work"
+                return Finding(self.name, Verdict.INVALID, summary, limit=self.limit)
+            history = replace(history, end_ns=min(history.end_ns, int(work_ns[-1])))
         # Assume that each fault caused two of the longest pauses, and drop those pauses. The remaining pauses are
         # normal for the program, for example between bursts of work.
         pauses = np.sort(np.diff(work_ns))[: -2 * len(history.faults) or None]
@@ -97,7 +104,8 @@ class ProgramOutage(Outage):
         gaps = [self._gap(busy, self.workload, reported)] if reported.any() else []
         # Measure the gaps between commits only if they are steady, or at least half as many as the reported
         # operations. Otherwise, the commits are a poor measure of the program's downtime.
-        if 2 * committed.sum() >= reported.sum() or _is_steady(history, ops.complete_ns[committed]):
+        is_measure = 2 * committed.sum() >= reported.sum() or _is_steady(history, ops.complete_ns[committed])
+        if is_measure and not (gaps and record.comparison and record.comparison.has_finished):
             overall = self._gap(busy, function, durable_acks_of(history, function))
             gaps = [overall] if record.reports_in_batches else [*gaps, overall]
         gap = _worst(gaps)

@@ -10,6 +10,7 @@ import numpy as np
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.results.checkers.availability.outage import availability
 from outlast._internal.results.checkers.base import Finding, Verdict, worst
+from outlast._internal.results.checkers.programs.control import with_comparison
 from outlast._internal.results.checkers.programs.downtime import ProgramOutage
 from outlast._internal.results.checkers.programs.requests import record_of
 from outlast._internal.results.history.history import History
@@ -50,6 +51,9 @@ class ServiceOutage(ProgramOutage):
 
     def check(self, history: History, deadline: int) -> Finding:
         """Report the downtime. O(n log n) for each URL."""
+        return with_comparison(self._downtime(history, deadline), history, record_of(history, self.workload))
+
+    def _downtime(self, history: History, deadline: int) -> Finding:
         labels, ops = record_of(history, self.workload).requests, history.ops
         if not labels:
             return ProgramOutage.check(self, history, deadline)

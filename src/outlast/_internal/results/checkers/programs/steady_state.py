@@ -18,6 +18,7 @@ import numpy as np
 
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.results.checkers.durability.writes import durable_acks_of
+from outlast._internal.results.history.comparison import keeps_rhythm
 from outlast._internal.results.history.history import FaultRecord, History
 from outlast._internal.results.history.programs import ProgramRecord, commit_function
 from outlast._internal.results.history.steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait
@@ -103,7 +104,13 @@ def _steady_parts(history: History, record: ProgramRecord) -> list[tuple[Program
     since_ns = state.since_ns if state else fault_ns - _OLDER_RUNS_NS
     parts = [*(state.parts if state else ()), *_writes(history, record)]
     parts.sort(key=lambda part: list(PartKind).index(part.kind))
-    return [(part, rhythm) for part in parts if (rhythm := rhythm_of(part, since_ns, fault_ns))]
+    rhythms = [(part, rhythm) for part in parts if (rhythm := rhythm_of(part, since_ns, fault_ns))]
+    pauses_ns = record.comparison.write_pauses_ns if record.comparison else {}
+    return [
+        (part, rhythm)
+        for part, rhythm in rhythms
+        if keeps_rhythm(rhythm.pause_ns, pauses_ns.get(part.name, 0))
+    ]
 
 
 def _writes(history: History, record: ProgramRecord) -> Iterator[ProgramPart]:

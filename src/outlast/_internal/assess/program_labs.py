@@ -1,0 +1,97 @@
+"""The labs of an assessment of the user's program: one for each failure, and one for the control run."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import shlex
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from outlast._internal.assess.lab_place import LabPlace, on_free_ports
+from outlast._internal.assess.local_labs import LocalLabs
+from outlast._internal.assess.place import PlacedRun
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.config.writing import written_drill
+from outlast._internal.base.private_files import write_private
+from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.lab.interfaces.assessment import AssessedProgram, FailureMode
+from outlast._internal.results.history.assessment import UntestedItem
+
+_BESIDE_S: Final = 6 * 3600.0
+"""The duration of a control that runs beside the other runs. It is stopped after the last of them."""
+_ALONE_S: Final = 100.0
+"""The duration of a control that has to run before them."""
+
+
+class ProgramLabs(LabPlace):
+    """Runs the user's program through the failures that a client notices.
+
+    Each run gets a new lab, because the program may leave anything behind in one.
+    """
+
+    tries_fixes = False
+    explores = False
+
+    def __init__(self, program: AssessedProgram) -> None:
+        super().__init__()
+        self._program = program
+        self._control: asyncio.Task[RunEnd] | None = None
+
+    def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
+        return [failure.mode for failure in self._program.failures]
+
+    def untested(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
+        return self._program.untested
+
+    @property
+    def _has_control_beside(self) -> bool:
+        """Whether a second lab is sure to get its turn while the control runs."""
+        return isinstance(self.executor, LocalLabs) and self.executor.jobs != 1
+
+    @property
+    def _control_option(self) -> list[str]:
+        return ["--set", f"workload.command.control={json.dumps(str(self.store / 'control.json'))}"]
+
+    @property
+    def capacity(self) -> int:
+        return max(1, super().capacity - self._has_control_beside)
+
+    def replay(self, failure: str, seed: int, *, file: str, has_fix: bool) -> str:
+        command = super().replay(failure, seed, file=file, has_fix=has_fix)
+        return command and f"{command} {shlex.join(self._control_option)}"
+
+    async def run(self, run: PlacedRun) -> RunEnd:
+        has_failed = self._control is not None and self._control.done() and self._has_control_beside
+        if self._control is None or has_failed:
+            self._control = asyncio.create_task(self._run_control(run))
+        if not self._has_control_beside:
+            await asyncio.shield(self._control)
+        return await self.executor.run([*self._arguments(run), *self._control_option])
+
+    async def _run_control(self, like: PlacedRun) -> RunEnd:
+        usual = self._program.failures[0]
+        drill = replace(
+            usual.mode.drill,
+            name="control",
+            title="The program runs without a fault",
+            timeline=(),
+            until="duration",
+            duration_s=_BESIDE_S if self._has_control_beside else _ALONE_S,
+        )
+        file = self.store / "drills" / "00-control.yaml"
+        write_private(file, written_drill(drill, on_free_ports(usual.spec)))
+        return await self.executor.run(
+            [*self._arguments(replace(like, file=str(file))), *self._control_option]
+        )
+
+    async def leave(self) -> None:
+        if self._control:
+            self._control.cancel()
+            await asyncio.gather(self._control, return_exceptions=True)
+        await super().leave()
+
+
+def labs_for(program: AssessedProgram | None) -> LabPlace:
+    return ProgramLabs(program) if program else LabPlace()

@@ -1,0 +1,83 @@
+"""Counts a program as down for as long as it is unlike its control run."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from outlast._internal.base.documents import JSON
+from outlast._internal.base.wording import rounded_seconds
+from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
+from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.checkers.programs.diagnosis import cause_in_program, printed_error, quoting
+from outlast._internal.results.checkers.programs.downtime import RECOVERED_AFTER, RECOVERY
+from outlast._internal.results.checkers.programs.steady_state import MARGIN_NS
+from outlast._internal.results.history.comparison import ComparedMeasure, MeasureKind
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.programs import HEADLINE, ProgramRecord
+
+
+def with_comparison(finding: Finding, history: History, record: ProgramRecord) -> Finding:
+    """Return the finding about a program's downtime, made worse if the program ended unlike its control."""
+    comparison = record.comparison
+    if comparison is None or finding.verdict is Verdict.INVALID:
+        return finding
+    different = [measure for measure in comparison.measures if measure.result == "different"]
+    if finding.verdict is Verdict.FAIL:
+        is_open = any(measure.kind is MeasureKind.OLDEST_TRANSACTION for measure in different)
+        is_vague = finding.cause is not None and finding.cause.rule == "program-never-reconnected"
+        return (
+            replace(finding, cause=_cause(record, different, comparison.until_ns))
+            if is_open and is_vague
+            else finding
+        )
+    if different and comparison.is_confirmed:
+        return _failed(finding, history, _cause(record, different, comparison.until_ns), comparison.until_ns)
+    doubts = _listed([measure for measure in comparison.measures if measure.result != "same"])
+    if finding.verdict is Verdict.PASS and (doubts or comparison.error):
+        summary = comparison.error or f"a difference from the control run stayed doubtful ({doubts})"
+        return replace(finding, verdict=Verdict.UNKNOWN, summary=summary)
+    return finding
+
+
+def _listed(measures: list[ComparedMeasure]) -> str:
+    """Describe the first measure of each kind."""
+    texts: dict[MeasureKind, str] = {}
+    for measure in measures:
+        texts.setdefault(measure.kind, measure.text)
+    return "; ".join(texts.values())
+
+
+def _cause(record: ProgramRecord, different: list[ComparedMeasure], until_ns: int) -> Cause:
+    is_open = any(measure.kind is MeasureKind.OLDEST_TRANSACTION for measure in different)
+    rule = "program-never-commits" if is_open else "program-unlike-control"
+    printed = printed_error(record, until_ns - 4 * MARGIN_NS)
+    shown = [measure for measure in different if not (printed and measure.kind is MeasureKind.OUTPUT)]
+    sentence = f"It differs in {_listed(shown)}." if shown else "It differs only in its output."
+    return quoting(cause_in_program(record, rule, sentence), printed)
+
+
+def _failed(finding: Finding, history: History, cause: Cause, until_ns: int) -> Finding:
+    from_s = seconds_in(history, max(fault.started_ns for fault in history.faults))
+    until_s = seconds_in(history, until_ns)
+    recovery = (
+        f"your program was still unlike its control run {rounded_seconds(until_s - from_s)} after the fault"
+    )
+    details: dict[str, JSON] = {
+        **(finding.evidence[0].details if finding.evidence else {}),
+        **dict.fromkeys(("detect_s", "promote_s", "route_s", RECOVERED_AFTER)),
+        "from_s": round(from_s, 6),
+        "until_s": round(until_s, 6),
+        "ended": False,
+        RECOVERY: recovery,
+        HEADLINE: f"{recovery.capitalize()}, although the cluster had recovered.",
+    }
+    evidence = Evidence(f"unlike the control from {from_s:.1f} s to {until_s:.1f} s", (), details)
+    return replace(
+        finding,
+        verdict=Verdict.FAIL,
+        summary=recovery,
+        value=round(until_s - from_s, 6),
+        evidence=(evidence,),
+        cause=cause,
+    )
