@@ -77,6 +77,7 @@ nav:
       - reference/faults.md
       - reference/workloads.md
       - reference/drill-files.md
+      - reference/outlast-yaml.md
       - reference/applications.md
       - reference/pytest.md
       - reference/checks.md

@@ -205,10 +205,11 @@ def isolation_levels() -> str:
 
 
 def schemas() -> str:
-    """Return the JSON schemas of cluster and drill files."""
+    """Return the JSON schemas of cluster files, drill files and outlast.yaml."""
     how = "`outlast export schema KIND` prints a schema, which your editor can use for completion."
     blocks = (
-        f"## {kind}\n\n```json\n{json.dumps(schema(kind), indent=2)}\n```\n" for kind in ("cluster", "drill")
+        f"## {kind}\n\n```json\n{json.dumps(schema(kind), indent=2)}\n```\n"
+        for kind in ("cluster", "drill", "assess")
     )
     return f"# JSON schemas\n\n{how}\n\n" + "\n".join(blocks)
 

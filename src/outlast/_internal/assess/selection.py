@@ -60,6 +60,10 @@ class FailureSelection:
         """Return whether ``only`` lets a failure run."""
         return not self.only or _is_among(name, self.only)
 
+    def runs_any(self, name: str) -> bool:
+        """Return whether ``only`` lets a failure run, or any step of it if it is the tour."""
+        return self.selects(name) or (name == TOUR and any(map(is_tour_step, self.only)))
+
     def accepts(self, name: str, suffix: str = "") -> bool:
         """Return whether ``accepted`` names a failure with exactly this suffix."""
         return _is_among(name, self.accepted, suffix)
@@ -87,7 +91,7 @@ class FailureSelection:
                         hint=f"{did_you_mean(name, known)} (--dry-run prints the list)",
                     )
         for name in accepted_names(self.accepted):
-            if not self.selects(name) and not (name == TOUR and any(map(is_tour_step, self.only))):
+            if not self.runs_any(name):
                 raise ConfigError(
                     f"{name} would not run, because --only leaves it out",
                     key="--accept",

@@ -13,6 +13,7 @@ from outlast._internal.base.config.importers.base import At, Source
 from outlast._internal.base.config.importers.registry import importer_of
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import ReplacedPart
+from outlast._internal.deployment.discovery.file_names import is_assessment_name
 from outlast._internal.deployment.formats.conf import is_conf
 from outlast._internal.translate.draft import Draft
 
@@ -125,7 +126,7 @@ def _sort_directory(root: Path, unread: dict[str, str]) -> list[Path]:
     projects: list[Path] = []
     for path in _files_below(root):
         file = str(path)
-        if is_document(path):
+        if is_document(path) or is_assessment_name(path.name):
             continue
         if path.is_dir() or not Path(os.path.realpath(path)).is_relative_to(root.resolve()):
             unread[file] = (

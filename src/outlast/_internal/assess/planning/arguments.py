@@ -18,6 +18,8 @@ class AssessArguments:
         program: The command line after ``--``.
         rto: The longest acceptable downtime, in seconds.
         budget: The time limit in seconds, or None if the user has set none.
+        typed: The command line alone, if an ``outlast.yaml`` supplied the rest. Printed commands name that file
+            instead of repeating its values, which may be secret.
     """
 
     sources: tuple[str, ...]
@@ -50,6 +52,7 @@ class AssessArguments:
     allow_network: bool = False
     kubernetes: str | None = None
     allow: tuple[str, ...] = ()
+    typed: AssessArguments | None = None
 
     @property
     def is_in_labs(self) -> bool:
@@ -69,6 +72,8 @@ class AssessArguments:
 
         It lacks ``--yes``, so that a repeat asks again.
         """
+        if self.typed:
+            return self.typed.base_command()
         options = _words(
             {
                 "--in-place": self.in_place,
@@ -95,6 +100,8 @@ class AssessArguments:
 
     def replay(self) -> str:
         """Return the command line that repeats the assessment, without any secrets."""
+        if self.typed:
+            return self.typed.replay()
         options = _words(
             {
                 "--budget": _duration(self.budget),

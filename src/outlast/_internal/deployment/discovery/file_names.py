@@ -106,6 +106,11 @@ def is_other_material(name: str) -> bool:
     return bool(stem and suffix in _NOT_CONFIGURATION) or _DOCUMENT.match(name.lower()) is not None
 
 
+def is_assessment_name(name: str) -> bool:
+    """Return whether a file is named like ``outlast.yaml`` or ``outlast.staging.yml``."""
+    return re.fullmatch(r"outlast(\..+)?\.ya?ml", name) is not None
+
+
 def is_script_name(name: str) -> bool:
     """Return whether a file holds commands for a shell, for psql or for a build."""
     return _SCRIPT.fullmatch(name.lower()) is not None

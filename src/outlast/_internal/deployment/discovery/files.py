@@ -186,6 +186,8 @@ def _reasons_by_name(listed: Sequence[ListedFile]) -> Iterator[tuple[ListedFile,
         directory, reason = file.parts[:-1], ""
         if file_names.is_other_material(file.name):
             reason = "it is source code, a document or data"
+        elif file.root and file_names.is_assessment_name(file.name):
+            reason = "it is Outlast's own file"
         elif file_names.originals_of(file.name) & beside[directory] or (
             file.root and file_names.is_spare_name(file.name)
         ):

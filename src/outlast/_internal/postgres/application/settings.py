@@ -103,6 +103,7 @@ COMMAND: Final = (
         minimum=1,
         maximum=65535,
     ),
+    Parameter("directory", "string", None, "the directory in which the program and its setup run"),
     Parameter("restart", "bool", None, "start a process again when it exits, as a supervisor would"),
     Parameter(
         "stop_timeout",
@@ -158,6 +159,7 @@ class ProgramSettings:
     argv: Sequence[str] = ()
     processes: Mapping[str, Command] = field(default_factory=dict)
     wait_for_port: int = 0
+    directory: str = "."
     restart: bool = False
     unassisted: bool = False
     private_directory: bool = False

@@ -48,7 +48,12 @@ class ApplicationWorkload(ProgramWorkload):
         from outlast._internal.postgres.application.environment import check_runnable
 
         settings = self._settings(next(workload for workload in specs if workload.name == self.name).params)
-        check_runnable(self.name, settings)
+        if not os.access(f"{settings.directory or '.'}/.", os.X_OK):
+            raise ConfigError(
+                f"cannot enter the directory {settings.directory}", key=f"workload.{self.name}.directory"
+            )
+        with contextlib.chdir(settings.directory or "."):
+            check_runnable(self.name, settings)
         if settings.control:
             check_control_file(Path(settings.control))
 
@@ -58,7 +63,8 @@ class ApplicationWorkload(ProgramWorkload):
         variables = {**os.environ, **settings.env}
         lists = [value for name, value in variables.items() if name.endswith("PATH")]
         lists += [argument for argv in commands for argument in argv]
-        return [".", *(path for text in lists for path in text.split(os.pathsep))]
+        paths = [".", *(path for text in lists for path in text.split(os.pathsep))]
+        return [str(Path(settings.directory, path)) for path in paths]
 
     async def configs(
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
@@ -76,10 +82,10 @@ class ApplicationWorkload(ProgramWorkload):
         from outlast._internal.postgres.routes.libpq import LibpqRoute
         from outlast._internal.postgres.servers.settings import POSTGRES_PORT
 
-        argv, folder = self.argv(spec.params, spec.clients.follow), Path.cwd()
-        if not await is_visible(context.host, argv):
-            argv, folder = stage_program(argv, folder, context.host.folder / f"{spec.name}-files")
         settings = self._settings(spec.params)
+        argv, folder = self.argv(spec.params, spec.clients.follow), Path(settings.directory).resolve()
+        if not await is_visible(context.host, argv, folder):
+            argv, folder = stage_program(argv, folder, context.host.folder / f"{spec.name}-files")
         clients = CLIENTS * (1 + len(settings.processes) + bool(settings.http))
         config = replace(connected(context, spec, base), clients=clients, argv=argv, folder=str(folder))
         if endpoint_of(context.cluster.spec) and context.route == LibpqRoute.kind:

@@ -57,9 +57,9 @@ def _is_file(path: Path) -> bool:
     return os.path.isfile(path)  # noqa: PTH113 - Path raises for an argument that is too long to be a name
 
 
-async def is_visible(host: Host, argv: Sequence[str]) -> bool:
-    """Return whether a host sees the current directory, and the files that a command names."""
-    paths = [Path.cwd(), *filter(_is_file, (Path.cwd() / argument for argument in argv))]
+async def is_visible(host: Host, argv: Sequence[str], folder: Path = Path()) -> bool:
+    """Return whether a host sees a command's directory, and the files that the command names."""
+    paths = [folder.absolute(), *filter(_is_file, (folder.absolute() / argument for argument in argv))]
     seen = await host.run(
         Program("stat", ["stat", "-Lc", "%d:%i", *map(str, paths)], "log/usage.log"), timeout_s=10
     )

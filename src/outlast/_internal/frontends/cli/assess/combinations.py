@@ -17,7 +17,7 @@ from outlast._internal.frontends.cli.output import warn
 from outlast._internal.frontends.cli.report_files import check_outputs
 from outlast._internal.review.catalog import require_rules
 
-_FOR_A_REVIEW: Final = ("sources", "review_only", "ignore", "sarif_file", "cluster", "rto", "as_json")
+FOR_A_REVIEW: Final = ("sources", "review_only", "ignore", "sarif_file", "cluster", "rto", "as_json")
 _NOT_FOR_A_REVIEW: Final = (
     "html_file",
     "junit_file",
@@ -48,20 +48,22 @@ _FOR_A_PROGRAM: Final = ("setup", "http", "profile", "sets", "accept_differences
 
 
 def given_options() -> dict[str, str]:
-    """Return the options on the command line: each one's flag by the name of its parameter."""
+    """Return the options on the command line or in outlast.yaml: each one's flag by the name of its parameter."""
     context = click.get_current_context()
     return {
         option.name: option.opts[0]
         for option in context.command.params
         if option.name
         and option.expose_value
-        and context.get_parameter_source(option.name) is ParameterSource.COMMANDLINE
+        and context.get_parameter_source(option.name)
+        in (ParameterSource.COMMANDLINE, ParameterSource.DEFAULT_MAP)
     }
 
 
 def check_combination(sources: tuple[str, ...], program: Sequence[str], options: AssessOptions) -> None:
     """Raise ConfigError unless the arguments can all be honoured together."""
     _check_reports(sources, options)
+    require_rules(options.ignore, "--ignore")
     if program:
         hint = "a program is assessed in labs on this machine, on a preset or a cluster file"
         _refuse_others(_FOR_A_PROGRAM, "a program after --", hint)
@@ -72,7 +74,8 @@ def check_combination(sources: tuple[str, ...], program: Sequence[str], options:
     if not sources and not options.compose:
         raise ConfigError(
             "specify the cluster to assess: your configuration files, a cluster file, a preset or an attached cluster",
-            hint="for example: outlast assess patroni.yml haproxy.cfg, or outlast assess patroni",
+            hint="for example: outlast assess patroni.yml haproxy.cfg, or outlast assess patroni; "
+            "or write an outlast.yaml",
         )
     if not options.in_place and (options.yes or options.resume):
         raise ConfigError("requires --in-place", key="--yes" if options.yes else "--resume")
@@ -81,7 +84,6 @@ def check_combination(sources: tuple[str, ...], program: Sequence[str], options:
     if options.allow and options.kubernetes is None:
         hint = "for an attached cluster, pass it to outlast attach"
         raise ConfigError("requires --kubernetes", key="--allow", hint=hint)
-    require_rules(options.ignore, "--ignore")
     if options.review_only:
         _check_review(options)
     elif options.in_place:
@@ -118,7 +120,7 @@ def _check_review(options: AssessOptions) -> None:
     for name, flag in given_options().items():
         if name in _NOT_FOR_A_REVIEW:
             raise ConfigError("cannot be combined with --review-only", key=flag, hint="omit one of them")
-        if name not in _FOR_A_REVIEW:
+        if name not in FOR_A_REVIEW:
             warn(f"{flag} has no effect with --review-only")
     if options.sarif_file == STANDARD_STREAM and options.as_json:
         raise ConfigError(

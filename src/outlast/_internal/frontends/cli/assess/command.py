@@ -5,15 +5,18 @@ from __future__ import annotations
 import os
 import shutil
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Final
 
 import click
 
+from outlast._internal.assess.planning.arguments import AssessArguments
 from outlast._internal.assess.selection import failure_names
 from outlast._internal.base.config.importers.registry import IMPORTERS
 from outlast._internal.base.config.loader import PRESETS
 from outlast._internal.base.interrupts import interruptible
 from outlast._internal.frontends.cli.assess.combinations import check_combination
+from outlast._internal.frontends.cli.assess.file_choice import file_to_read
 from outlast._internal.frontends.cli.assess.options import AssessOptions as AssessOptions
 from outlast._internal.frontends.cli.assess.review import (
     STANDARD_STREAM,
@@ -21,6 +24,7 @@ from outlast._internal.frontends.cli.assess.review import (
     show_review,
     write_sarif,
 )
+from outlast._internal.frontends.cli.console import ERR
 from outlast._internal.frontends.cli.differences import accept_option
 from outlast._internal.frontends.cli.experiments.executors import executor_option, jobs_option
 from outlast._internal.frontends.cli.options import (
@@ -35,6 +39,7 @@ from outlast._internal.frontends.cli.options import (
     seed_option,
 )
 from outlast._internal.frontends.cli.output import run_async, warn
+from outlast._internal.results.report.literal import literal_text
 
 _PROGRAM: Final = "outlast.assessed_program"
 
@@ -217,8 +222,50 @@ def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
 
     With a PROGRAM after --, the verdict is about that program instead. It runs unmodified through the failures that a
     client notices, on a preset or a cluster file. The default, managed, imitates Amazon RDS and Aurora.
+
+    With nothing to assess, the command reads outlast.yaml, which you can also name by its path. Options override it.
     """
     program = tuple(click.get_current_context().meta.get(_PROGRAM, ()))
+    if file := file_to_read(sources, has_subject=bool(sources or program or options.compose)):
+        return _assess_with_file(
+            file, tuple(source for source in sources if source != file), program, options
+        )
+    return _assess(sources, program, options)
+
+
+def _assess_with_file(
+    file: str, sources: tuple[str, ...], program: tuple[str, ...], options: AssessOptions
+) -> int:
+    # Imported here, so that --review-only starts much faster without a file.
+    from outlast._internal.frontends.cli.assess.file_merge import MergedArguments
+    from outlast._internal.frontends.cli.assess.running import arguments_of
+
+    typed = arguments_of((file, *sources), program, options)
+    merged = MergedArguments(file, sources, program, options)
+    unused = f"; this command overrides or does not use: {', '.join(merged.unused)}" if merged.unused else ""
+    ERR.print(literal_text(f"assess: read {file}{unused}"))
+    with merged.locating_errors():
+        code = _assess(
+            merged.sources, merged.program, merged.options, replace(typed, seed=merged.options.seed)
+        )
+    if code and not merged.options.review_only:
+        setting = (
+            "workload.command.KEY=VALUE is 'KEY: VALUE'"
+            if merged.program
+            else "KEY=VALUE goes under 'cluster'"
+        )
+        ERR.print(
+            literal_text(f"assess: in {file}, --accept NAME is an entry of 'accept', and --set {setting}")
+        )
+    return code
+
+
+def _assess(
+    sources: tuple[str, ...],
+    program: tuple[str, ...],
+    options: AssessOptions,
+    typed: AssessArguments | None = None,
+) -> int:
     check_combination(sources, program, options)
     if options.review_only:
         with interruptible():
@@ -226,7 +273,8 @@ def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
     # Imported here, so that --review-only starts much faster.
     from outlast._internal.frontends.cli.assess.running import arguments_of, run_assessment
 
-    return run_async(run_assessment(arguments_of(sources, program, options), options))
+    arguments = replace(arguments_of(sources, program, options), typed=typed)
+    return run_async(run_assessment(arguments, options))
 
 
 def _review_only(sources: tuple[str, ...], options: AssessOptions) -> int:

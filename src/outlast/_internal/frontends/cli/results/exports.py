@@ -126,13 +126,13 @@ def export_config(
             sys.stdout.write(f"# file: {name}\n{text}\n")
 
 
-@export.command("schema", short_help="Export the JSON schema of cluster or drill files")
-@click.argument("kind", type=click.Choice(["cluster", "drill"]))
+@export.command("schema", short_help="Export the JSON schema of a kind of file")
+@click.argument("kind", type=click.Choice(["cluster", "drill", "assess"]))
 @click.option(
     "--out", "-o", "out_file", type=OutputFile(), metavar="FILE", help="Write to this file instead of stdout."
 )
 def export_schema(kind: str, out_file: str | None) -> None:
-    """Write the JSON schema that editors use to complete and check cluster or drill files."""
+    """Write the JSON schema that editors use to complete and check cluster files, drills or outlast.yaml (assess)."""
     from outlast._internal.frontends.cli.tools.schemas import (
         schema,  # Imported here, because the other exports do not need it.
     )

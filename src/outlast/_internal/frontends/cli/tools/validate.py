@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -14,6 +15,7 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.wording import plural
 from outlast._internal.drill.run.manual_drill import BY_HAND
 from outlast._internal.experiments.drill_formats import format_of
+from outlast._internal.frontends.cli.assess.file_choice import is_assessment_file
 from outlast._internal.frontends.cli.differences import warn_of_differences
 from outlast._internal.frontends.cli.options import (
     RunOptions,
@@ -69,6 +71,9 @@ def validate(file: str, options: ValidateOptions) -> None:
 
     A drill goes through the same validation that 'outlast drill' performs before it starts a lab.
     """
+    if is_assessment_file(file):
+        hint = f"to check it, run: outlast assess {shlex.quote(file)} --dry-run"
+        raise ConfigError("this file describes an assessment", file=file, hint=hint)
     overrides = options.overrides(route=options.route, duration=options.duration)
     is_special = file in (ALERTS_DRILL, BY_HAND) or format_of(file)
     loaded = None if is_special else _loaded(file, overrides)
