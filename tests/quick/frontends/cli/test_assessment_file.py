@@ -51,6 +51,7 @@ def arguments_of(monkeypatch):
         ("cluster: patroni\nsetup: make", "2: setup: requires argv"),
         ("cluster: patroni\nargv:", "2: argv: has no value"),
         ("cluster:\n  preset: patroni\n  sync: maybe", "3: cluster.sync:"),
+        (APP + "cluster: etcd", "2 names the cluster"),
         ("sources: [gone]", "1: sources.0: there is no"),
         ("argv: no-such-program --now", "1: argv: program not found"),
         (APP + "processes:\n  worker: no-such-program", "3: processes.worker: program not found"),
@@ -74,7 +75,7 @@ def test_an_error_names_its_line(text, error, capsys):
 
 
 def test_the_file_cannot_name_an_attached_cluster(capsys):
-    Path("real.yaml").write_text("system: patroni\nnodes: [{name: a, host: 127.0.0.1, port: 1}]")
+    Path("real.yaml").write_text("name: real\nnodes: [{name: a, host: 127.0.0.1, port: 1}]")
     FILE.write_text("sources: real.yaml")
     assert run(["assess", "--in-place", "--dry-run"]) == USAGE
     assert "outlast.yaml:1: sources: a file cannot give consent" in capsys.readouterr().err

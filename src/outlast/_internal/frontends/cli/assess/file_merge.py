@@ -17,7 +17,7 @@ from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.base.config.document import dotted, read_document
 from outlast._internal.base.config.formats.base import Path as KeyPath
 from outlast._internal.base.config.overrides import parse_override
-from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.frontends.cli.assess.combinations import FOR_A_REVIEW, given_options
 from outlast._internal.frontends.cli.assess.file import PROGRAM_KEYS, AssessmentFile
 from outlast._internal.frontends.cli.assess.options import AssessOptions
@@ -103,9 +103,15 @@ class MergedArguments:
         """Give the file's key and line to each ConfigError about a value that the file states."""
         try:
             yield
-        except ConfigError as error:
-            if path := self._path_of(error):
-                raise self._file.document.error(error.reason, path, hint=error.hint) from None
+        except (ConfigError, UnavailableError) as error:
+            document = self._file.document
+            if isinstance(error, ConfigError) and (path := self._path_of(error)):
+                raise document.error(error.reason, path, hint=error.hint) from None
+            has_own_key = isinstance(error, ConfigError) and error.key not in (None, "cluster")
+            place = document.place(("cluster" if "cluster" in document.data else "sources",))
+            if not has_own_key and document.data.keys() & {"cluster", "sources"}:
+                origin = f"{place.file}:{place.line} names the cluster"
+                error.hint = f"{error.hint}\n{origin}" if error.hint else origin
             raise
 
     def _path_of(self, error: ConfigError) -> KeyPath:
