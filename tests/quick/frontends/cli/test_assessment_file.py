@@ -52,6 +52,8 @@ def arguments_of(monkeypatch):
         ("cluster: patroni\nargv:", "2: argv: has no value"),
         ("cluster:\n  preset: patroni\n  sync: maybe", "3: cluster.sync:"),
         (APP + "cluster: etcd", "2 names the cluster"),
+        ("argv: sleep\u00a09", "1: argv: the command has a no-break space"),
+        (APP + "ignore: [none]", "2: ignore.0: there is no rule"),
         ("sources: [gone]", "1: sources.0: there is no"),
         ("argv: no-such-program --now", "1: argv: program not found"),
         (APP + "processes:\n  worker: no-such-program", "3: processes.worker: program not found"),
@@ -112,7 +114,7 @@ def test_a_cluster_file_of_that_name_is_still_a_cluster_file(arguments_of):
 
 def test_paths_are_relative_to_the_file(arguments_of, tmp_path):
     Path("app/prod").mkdir(parents=True)
-    ("app" / FILE).write_text("sources: prod\nargv: serve $PORT")
+    ("app" / FILE).write_text("sources: prod\nignore: syntax\nargv: serve $PORT")
     arguments = arguments_of("outlast assess app/outlast.yaml")
     assert (arguments.sources, arguments.program) == (("app/prod",), ("sh", "-c", "serve $PORT"))
     assert f'workload.command.directory="{tmp_path}/app"' in arguments.sets

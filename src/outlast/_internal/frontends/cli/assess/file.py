@@ -208,6 +208,9 @@ class AssessmentFile:
         """Return a command's arguments. A shell is used only if needed, because it hides a missing program."""
         if not isinstance(value, str):
             argv = [text for text, _ in self._texts(value, path)]
+        elif "\u00a0" in value:
+            hint = "replace it with a plain space, or write the command as a list"
+            raise self.document.error("the command has a no-break space", path, hint=hint)
         elif _NEEDS_SHELL.search(value.strip()):
             argv = ["sh", "-c", value]
         else:
