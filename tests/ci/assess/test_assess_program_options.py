@@ -12,6 +12,7 @@ pytestmark = needs("haproxy")
 
 NAMES = [
     "primary-power-off",
+    "long-outage",
     "read-only-old-primary",
     "switchover",
     "postgres-kill",
@@ -36,7 +37,7 @@ def test_the_default_cluster_is_the_managed_one() -> None:
 
 
 @pytest.mark.parametrize("cluster", ["managed", "patroni", "patroni-3dcs"])
-def test_the_rto_is_the_limit_of_all_six_failures(cluster: str) -> None:
+def test_the_rto_is_the_limit_of_all_failures(cluster: str) -> None:
     assert limits(cluster, "--rto", "60s") == dict.fromkeys(NAMES, 60)
 
 
@@ -75,7 +76,9 @@ def test_what_cannot_be_tested_is_listed() -> None:
         ("--set workload.command.restrat=true -- true", "restrat"),
         ("--set nodes=1 -- true", "standby"),
         ("--dry-run --html report.html -- true", "--dry-run"),
-        ("managed patroni -- true", "one preset or cluster file"),
+        ("managed patroni -- true", "cannot be combined with other sources"),
+        ("--sarif - -- true", "--review-only"),
+        ("--translate -- true", "own files"),
         ("etcd -- true", "PostgreSQL"),
         ("-- no-such-program", "no-such-program"),
         ("patroni --setup true", "requires a program"),

@@ -23,6 +23,9 @@ def run_caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
         yield program_errors[0]
     for unchecked in dict.fromkeys(text for run in runs for text in run.unchecked):
         yield f"Outlast did not check {unchecked}."
+    for case in cases:
+        for problem in dict.fromkeys(text for run in case.first.outcomes for text in run.cluster_problems):
+            yield f"{case.experiment.drill.name} left a problem in the cluster, not in your program: {problem}"
     if archiver_errors := [run.archiver_error for run in runs if run.archiver_error]:
         yield f"{FAILING_ARCHIVER}: {archiver_errors[0]}"
     already_broken = {kind: message for run in runs for kind, message in run.already_broken.items()}

@@ -53,6 +53,7 @@ class Occurrence:
             contradictory advice.
         step: The phase of the failover that never finished or took longest, if no root-cause rule matched.
             Otherwise "".
+        caused_by_cluster: Whether a run of the user's program shows the cluster to be at fault.
     """
 
     summary: str
@@ -62,6 +63,7 @@ class Occurrence:
     timeline: tuple[TimelineEvent, ...] = ()
     moves: Mapping[str, str] = field(default_factory=dict)
     step: str = ""
+    caused_by_cluster: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -79,6 +81,7 @@ class RunOutcome:
         is_inapplicable: Whether the tested failure cannot happen to the user's program. The assessment can then
             pass without testing that failure.
         unchecked: What the run could not check about the user's program.
+        cluster_problems: What stayed broken in the cluster, although it served the user's program again.
         has_other_failure: Whether the run failed a check that does not correspond to any ``FindingKind``.
         is_plain_loss: Whether writes were lost but the data has no other damage. Only such a loss can be acceptable
             under the user's RPO.
@@ -131,6 +134,7 @@ class RunOutcome:
     not_compared: tuple[str, ...] = ()
     is_inapplicable: bool = False
     unchecked: tuple[str, ...] = ()
+    cluster_problems: tuple[str, ...] = ()
     duties: tuple[HostDuty, ...] = ()
     server_review: tuple[ReviewItem, ...] = ()
 

@@ -20,7 +20,7 @@ from outlast._internal.lab.interfaces.assessment import ProgramFailure
 from outlast._internal.results.checkers.lab_differences import DIFFERENCES_CHECK
 from outlast._internal.results.history.assessment import FindingKind
 from outlast._internal.results.history.comparison import ComparedMeasure
-from outlast._internal.results.history.programs import HEADLINE
+from outlast._internal.results.history.programs import HEADLINE, PROXY_KEEPS_SESSIONS
 from outlast._internal.results.report.program import UNCHECKED_LOCK
 
 _PAST_LIMIT_S: Final = 6.0
@@ -32,6 +32,7 @@ _KINDS: Final = {
 """The kind of finding for each check name. Any other check of the program maps to ``PROGRAM_ERROR``."""
 _PROGRAM_RULES: Final = "program-"
 """The name prefix of the root-cause rules that blame the user's program."""
+_ASSESS_CLUSTER: Final = "To look for a fix, assess the cluster without a program."
 _OF_THE_EXPERIMENT: Final = ("experiment", "supervision", "fault_effects", "as_planned")
 _OF_THE_CLUSTER: Final = ("recovery", "rejoin", "still_works", "replicas_equal")
 
@@ -77,6 +78,9 @@ def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcom
         )
     usual = outcome_of(end, experiment, seed, None)
     problems = [check for check in checks if check["verdict"] != "pass"]
+    # A node that does not rejoin leaves no doubt about the program, whose own checks show whether it recovered.
+    of_cluster = [check for check in problems if check["name"] in _OF_THE_CLUSTER and usual.has_primary]
+    problems = [check for check in problems if check not in of_cluster]
     is_spoiled = any(check["name"] in _OF_THE_EXPERIMENT for check in problems)
     failed = [check for check in problems if check["verdict"] == "fail" and _kind(check)]
     failed = [check for check in failed if not is_spoiled or _kind(check) in DATA_KINDS]
@@ -102,6 +106,7 @@ def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcom
         gap=undecided[0]["summary"].partition("\n")[0] if undecided else "",
         has_other_failure=any(check["verdict"] == "fail" for check in undecided),
         unchecked=_unchecked(report),
+        cluster_problems=tuple(check["summary"].partition("\n")[0] for check in of_cluster),
     )
 
 
@@ -149,25 +154,45 @@ def _sightings(
         if kind and not (kind is FindingKind.SLOW_RECOVERY and _cause(check).get("rule") in explained):
             is_programs = (_cause(check).get("rule") or "").startswith(_PROGRAM_RULES)
             own = _occurrence([check], report)
-            found[kind] = own if is_programs else _of_cluster(usual.get(kind, own), check, report)
+            if _is_cluster_too_slow(check, report):
+                found[kind] = _slow_cluster(usual.get(kind, own), report)
+            elif _cause(check).get("rule") == PROXY_KEEPS_SESSIONS:
+                found[kind] = replace(own, caused_by_cluster=True)
+            else:
+                found[kind] = own if is_programs else _of_cluster(usual.get(kind, own), kind)
     if errors:
         found[FindingKind.PROGRAM_ERROR] = _occurrence(errors, report)
     return found
 
 
-def _of_cluster(sighting: Occurrence, check: Document, report: Document) -> Occurrence:
+def _is_cluster_too_slow(check: Document, report: Document) -> bool:
+    """Return whether the cluster alone exceeded the downtime limit, and the program was at worst slow too."""
+    rule = _cause(check).get("rule") or ""
+    is_broken = rule.startswith(_PROGRAM_RULES) and rule != "program-slow-to-recover"
+    if _kind(check) is not FindingKind.SLOW_RECOVERY or is_broken:
+        return False
+    return bool((report.get("connect_outage_s") or 0.0) > check["limit"])
+
+
+def _slow_cluster(sighting: Occurrence, report: Document) -> Occurrence:
+    down_s = report["connect_outage_s"]
+    return replace(
+        sighting,
+        cause=f"The cluster itself let no new connection commit for {down_s:.1f} s, so no program could do better.",
+        rules=("cluster-too-slow",),
+        advice=f"Raise --rto, or use a cluster that fails over sooner. {_ASSESS_CLUSTER}",
+        caused_by_cluster=True,
+    )
+
+
+def _of_cluster(sighting: Occurrence, kind: FindingKind) -> Occurrence:
     """Replace the advice of a finding for which no cause was found in the user's program.
 
     The usual advice is about cluster settings, which an assessment of a program does not propose.
     """
-    down_s = report.get("connect_outage_s") or 0.0
-    if _kind(check) is FindingKind.SLOW_RECOVERY and down_s > check["limit"]:
-        return replace(
-            sighting,
-            cause=f"The cluster itself let no new connection commit for {down_s:.1f} s, so no program could do better.",
-            rules=("cluster-too-slow",),
-            advice="Raise --rto, or use a cluster that fails over sooner.",
-        )
+    if sighting.rules or kind is FindingKind.TWO_WRITERS:
+        accept = " If you accept such a loss, set --rpo." if kind is FindingKind.LOST_WRITES else ""
+        return replace(sighting, advice=_ASSESS_CLUSTER + accept, caused_by_cluster=True)
     return replace(
         sighting, advice="No cause was found in your program. The run's own report has the evidence."
     )

@@ -112,6 +112,7 @@ def _confirmed(
         accepted_by_name=lead.is_accepted_by_name,
         by_design=lead.by_design,
         cause=sighting.cause,
+        caused_by_cluster=sighting.caused_by_cluster,
         timeline=sighting.timeline,
         replay=_replay(trial, worst.seed),
         store=worst.store,

@@ -66,7 +66,7 @@ class AssessmentState:
         self._started = timestamp()
         self._remedied_specs: dict[tuple[str, ...], ClusterSpec] = {}
         lead = self.cases[0]
-        if plan.has_review_errors and isinstance(lead.trial_with(CORRECTIONS), Trial):
+        if plan.has_review_errors and not request.program and isinstance(lead.trial_with(CORRECTIONS), Trial):
             lead.corrections = CORRECTIONS
         lead.precautions = system(spec.system).fix_precautions(spec, plan.review)
         if error := request.start.error:

@@ -1,4 +1,4 @@
-"""An assessment of a program repeats what its runs could not check."""
+"""An assessment of a program repeats what its runs could not check, and tells the cluster's faults from its own."""
 
 from __future__ import annotations
 
@@ -19,6 +19,19 @@ UNLOGGED = "the program's writes to the unlogged table carts"
 LOCK = "whether a process went on without its advisory lock; stored_ids or invariants can show that"
 
 
+async def assessed(assess, happening, program=ALL_CHECKED):
+    def script(drill, _spec) -> RunEnd:
+        end = report_of(replace(drill, checks={"outage_s": 60, **drill.checks, "acked_lost": 0}), happening)
+        return RunEnd(0, {**end.document, "program": program.to_document()})
+
+    spec = load_cluster("managed")
+    template = stored_drill({"workload": {"command": {"argv": ["true"]}}}, "test")
+    failures = tuple(ProgramCatalog(spec, template).failures())[:2]
+    return await assess(
+        ScriptedLabs(script), rto_s=60, spec=spec, program=AssessedProgram("true", failures, ())
+    )
+
+
 @pytest.mark.parametrize(
     ("program", "warnings"),
     [
@@ -28,15 +41,18 @@ LOCK = "whether a process went on without its advisory lock; stored_ids or invar
     ],
 )
 async def test_what_the_runs_did_not_check_is_one_warning(assess, program, warnings) -> None:
-    def script(drill, _spec) -> RunEnd:
-        end = report_of(replace(drill, checks={**drill.checks, "acked_lost": 0}), Happening())
-        return RunEnd(0, {**end.document, "program": program.to_document()})
-
-    spec = load_cluster("managed")
-    template = stored_drill({"workload": {"command": {"argv": ["true"]}}}, "test")
-    failures = tuple(ProgramCatalog(spec, template).failures())[:2]
-    assessment = await assess(
-        ScriptedLabs(script), rto_s=60, spec=spec, program=AssessedProgram("true", failures, ())
-    )
+    assessment = await assessed(assess, Happening(), program)
     assert (assessment.verdict, len(assessment.tested)) == ("pass", 2)
     assert assessment.warnings == warnings
+
+
+async def test_a_node_that_does_not_rejoin_is_only_a_warning(assess) -> None:
+    assessment = await assessed(assess, Happening(rejoins=False))
+    assert assessment.verdict == "pass"
+    assert "primary-power-off left a problem in the cluster" in assessment.warnings[0]
+
+
+async def test_an_asynchronous_loss_is_the_fault_of_the_cluster(assess) -> None:
+    assessment = await assessed(assess, Happening(lost=3))
+    assert assessment.verdict == "fail"
+    assert [finding.caused_by_cluster for finding in assessment.findings] == [True]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from outlast._internal.drill.workloads.config import WorkerConfig
@@ -69,3 +71,13 @@ def test_the_name_moves_without_changing_the_length_of_the_hosts_file(config_for
     variables = connection_variables(config_for(PRIMARY_NAME), is_lab=True)
     before, after = hosts_file(variables, "10.0.0.1"), hosts_file(variables, "10.0.0.200")
     assert len(before) == len(after) and after.split()[-2:] == ["10.0.0.200", PRIMARY_NAME]
+
+
+def test_the_users_own_entry_gets_no_name_that_follows_the_primary(config_for) -> None:
+    config = config_for(f"db1,db2 hostaddr={NODES}")
+    config = replace(config, dsn=f"{config.dsn} port=5432")
+    variables = program_environment(config, UNASSISTED, is_lab=True, is_users_entry=True)
+    assert (variables["PGHOST"], variables["OUTLAST_HOST"]) == ("db1,db2", "db1")
+    assert "PGHOSTADDR" not in variables and "hostaddr" not in variables["DATABASE_URL"]
+    hosts = hosts_file(connection_variables(config, is_lab=True), None, {"reports": "10.0.0.9"})
+    assert hosts.splitlines()[2:] == ["10.0.0.9 reports", "10.0.0.1 db1", "10.0.0.2 db2"]

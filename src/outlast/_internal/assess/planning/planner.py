@@ -83,9 +83,9 @@ class Planner:
         arguments, started_ns = self._arguments, now_ns()
         place: LabPlace
         if arguments.program:
-            subject, program = read_program(arguments, self._objectives.rto_s)
+            subject, review, program = await read_program(arguments, self._listener, self._objectives.rto_s)
             place = ProgramLabs(program)
-            request = replace(self._request(subject, place), review=(), program=program)
+            request = replace(self._request(subject, place), review=review, program=program)
         else:
             subject, review = await read_cluster(arguments, self._listener)
             place = LabPlace()
@@ -95,7 +95,8 @@ class Planner:
         self._check_names(place.failures(spec))
         if arguments.executor == LOCAL:
             before_ns = now_ns()
-            start = await self._forecast_start(spec, request.review)
+            # Where no fix is tried, it does not help that the review's corrections would let the cluster start.
+            start = await self._forecast_start(spec, request.review if place.tries_fixes else ())
             started_ns += now_ns() - before_ns  # downloads do not count towards the budget
             request = replace(request, start=start)
             executor = local_labs(spec, arguments.jobs)

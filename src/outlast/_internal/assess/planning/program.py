@@ -7,18 +7,20 @@ from dataclasses import replace
 from typing import Final
 
 from outlast._internal.assess.planning.arguments import AssessArguments
+from outlast._internal.assess.planning.files import read_cluster
+from outlast._internal.assess.planning.listener import AssessmentListener
 from outlast._internal.assess.sources.attached_argument import attached_by
-from outlast._internal.base.config import ClusterSpec, DrillSpec, load_cluster, split_overrides
-from outlast._internal.base.config.imported import require_own_manager
-from outlast._internal.base.config.loader import PRESETS, load_drill_to_run
+from outlast._internal.base.config import DrillSpec, split_overrides
+from outlast._internal.base.config.loader import load_drill_to_run
 from outlast._internal.base.config.overrides import parse_override
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.secrets import redacted_command
 from outlast._internal.drill.run.prepare import check_workloads, plan_drill
 from outlast._internal.lab.interfaces.assessment import AssessedProgram
-from outlast._internal.places.as_written.reading.arguments import is_cluster_file
+from outlast._internal.places.as_written.scenarios.program_failures import StackProgramCatalog
 from outlast._internal.postgres.application.overrides import with_program
 from outlast._internal.postgres.failures.for_programs import ProgramCatalog
+from outlast._internal.results.history.review import ReviewItem
 from outlast._internal.translate.assessed_cluster import AssessedCluster
 
 DEFAULT_CLUSTER: Final = "managed"
@@ -35,35 +37,29 @@ _DEFAULTS: Final = (
 )
 
 
-def read_program(arguments: AssessArguments, rto_s: float | None) -> tuple[AssessedCluster, AssessedProgram]:
-    """Return the cluster on which the program runs, and the program's failures. Raises ConfigError."""
-    for_cluster, for_program = split_overrides(arguments.overrides())
-    spec = _cluster(arguments.sources, for_cluster)
+async def read_program(
+    arguments: AssessArguments, listener: AssessmentListener, rto_s: float | None
+) -> tuple[AssessedCluster, tuple[ReviewItem, ...] | None, AssessedProgram]:
+    """Return the cluster on which the program runs, its review, and the program's failures. Raises OutlastError."""
+    for_cluster, for_program = split_overrides(arguments.sets)
     template = _template(arguments, for_program)
+    if any(map(attached_by, arguments.sources)):
+        raise ConfigError(
+            "a program is assessed in labs, not on an attached cluster",
+            hint="'outlast collect' copies that cluster's files into a directory, which you can pass instead",
+        )
+    of_cluster = replace(arguments, sources=arguments.sources or (DEFAULT_CLUSTER,), sets=for_cluster)
+    subject, review = await read_cluster(of_cluster, listener)
+    spec = subject.spec
+    if spec.runtime != "netns":
+        raise ConfigError("a program is assessed only with the netns runtime", key="runtime")
     check_workloads(plan_drill(template, None).drill, spec)
-    catalog = ProgramCatalog(spec, template, rto_s)
+    catalog_type = StackProgramCatalog if spec.traits.runs_user_files else ProgramCatalog
+    catalog = catalog_type(spec, template, rto_s)
     program = AssessedProgram(
         redacted_command(arguments.program), tuple(catalog.failures()), tuple(catalog.untested())
     )
-    return AssessedCluster(spec, (), arguments.sources, lambda _settings: ()), program
-
-
-def _cluster(sources: Sequence[str], overrides: Sequence[str]) -> ClusterSpec:
-    source = sources[0] if sources else DEFAULT_CLUSTER
-    refusal = ConfigError(
-        f"a program is assessed on one preset or cluster file, not on {' '.join(sources)}",
-        hint="'outlast ls presets' lists the presets, and 'outlast import' makes a cluster file. For your own files as "
-        "written, run outlast drill NAME --system DIR -- PROGRAM",
-    )
-    if sources[1:] or (sources and attached_by(source)) or not (source in PRESETS or is_cluster_file(source)):
-        raise refusal
-    spec = load_cluster(source, overrides)
-    if spec.traits.runs_user_files:
-        raise refusal
-    if spec.runtime != "netns":
-        raise ConfigError("a program is assessed only with the netns runtime", key="runtime")
-    require_own_manager(spec)
-    return spec
+    return subject, review, program
 
 
 def _template(arguments: AssessArguments, overrides: Sequence[str]) -> DrillSpec:

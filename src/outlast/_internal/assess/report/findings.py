@@ -98,6 +98,7 @@ def finding_entries(assessment: Assessment) -> list[FindingEntry]:
         marks = {
             _why_accepted(finding, assessment): finding.accepted,
             "by design": finding.by_design,
+            "caused by the cluster": finding.caused_by_cluster,
         }
         entries.append(
             FindingEntry(

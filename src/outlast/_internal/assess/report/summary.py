@@ -71,16 +71,23 @@ def _result(assessment: Assessment) -> str:
     exceptions = _counted_exceptions(assessment)
     also = f" It also has {exceptions}." if exceptions else ""
     if failing := [finding for finding in by_severity(assessment.findings) if fails(finding)]:
+        review = f" The review found {errors}." if errors else ""
         if assessment.program:
+            if all(finding.caused_by_cluster for finding in failing):
+                subject = f"{'A modified copy of the' if differs else 'The'} cluster, not your program,"
+            elif any(finding.caused_by_cluster for finding in failing):
+                subject += " and the cluster"
             listed = listed_failures(assessment)
             failed = sum(bool(failure.fails_with) for failure in listed)
-            return f"{subject} missed your objectives in {failed} of {count(len(listed), 'tested failure')}.{also}"
+            tested = count(len(listed), "tested failure")
+            return f"{subject} missed your objectives in {failed} of {tested}.{also}{review}"
         fixed = sum(finding.remedy is not None and finding.remedy.verified for finding in failing)
         fixes = _fixes(1, 1) if is_fixed and assessment.tested_with_fix else _fixes(fixed, len(failing))
         if _fix_passed_selection(assessment):
             fixes = "a fix passed the selected failures, and the rest of the list has yet to verify it"
-        review = f" The review found {errors}." if errors else ""
         return f"{subject} {_all_that_happened(failing, assessment)}; {fixes}{_patch_caveat(assessment)}.{also}{review}"
+    if errors and assessment.program:
+        return f"The review found {errors} in the cluster's configuration, not in your program.{also}"
     if errors:
         also = f" The configuration also has {exceptions}." if exceptions else ""
         return f"The review found {errors}; {_fixes(is_fixed, 1)}{_patch_caveat(assessment)}.{also}"

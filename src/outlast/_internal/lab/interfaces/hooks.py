@@ -34,6 +34,13 @@ class HasStatedDsn(Protocol):
 
 
 @runtime_checkable
+class HasHostNames(Protocol):
+    """A cluster whose own files define names, which a user's program must be able to resolve."""
+
+    host_addresses: Mapping[str, str]
+
+
+@runtime_checkable
 class FailsBack(Protocol):
     """A cluster whose proxy or virtual IP may take ``failback_s`` to move clients to a host that has just started."""
 

@@ -15,6 +15,7 @@ from outlast._internal.base.units import NS_PER_S
 from outlast._internal.lab.clusters.service_registry import log_files
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.supervisor import supervised_task
+from outlast._internal.lab.interfaces.tour import HasVirtualAddresses
 from outlast._internal.lab.interfaces.wait import stop_polling
 from outlast._internal.postgres.application.control.observation import ControlObservation
 from outlast._internal.postgres.application.growing_files import GrowingFiles
@@ -72,6 +73,8 @@ class ActivityWatch:
         self._waits: list[SocketWait] = []
         self._open_waits: dict[int, SocketWait] = {}
         self._drivers: set[str] = set()
+        self._peers: set[str] = set()
+        self._holders: dict[str, str] = {}
         self._steady: tuple[int, list[tuple[int, int]]] = (0, [])
         self.since_ns = self.fault_ns = 0
         self.error = ""
@@ -97,6 +100,13 @@ class ActivityWatch:
                         self._trace.count(MeasureKind.ERRORS, kind_of(redacted), at_ns, count, redacted)
             self._read()
             await asyncio.sleep(INTERVAL_S)
+
+    async def note_address_holders(self) -> None:
+        """Record which host has each address that the program uses, before a fault moves a virtual one."""
+        if isinstance(self._cluster, HasVirtualAddresses):
+            for address in sorted(self._peers):
+                for host in await self._cluster.holders_of(address):
+                    self._holders[address] = host
 
     async def stop(self) -> None:
         """Stop sampling the servers and following their logs."""
@@ -237,8 +247,11 @@ class ActivityWatch:
         self._trace.count(MeasureKind.NOTIFICATIONS, "", *self._notified[-1])
         ended, self._open_waits = self._open_waits, {}
         for connection in sample["connections"]:
+            self._peers.add(connection["peer"])
             if since_ns := connection["waits_since_ns"]:
                 host = hosts.get(connection["peer"], connection["peer"])
+                if connection["opened_ns"] < self.fault_ns:
+                    host = self._holders.get(connection["peer"], host)
                 new = SocketWait(connection["process"], host, connection["opened_ns"], since_ns, at_ns, False)
                 wait = ended.pop(connection["inode"], new)
                 is_unanswered = wait.is_unanswered or connection["is_unanswered"]

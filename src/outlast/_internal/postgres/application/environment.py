@@ -6,7 +6,7 @@ import os
 import re
 import shutil
 import sys
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from string import Template
 from typing import Final
@@ -93,16 +93,41 @@ def check_runnable(workload: str, settings: ProgramSettings) -> None:
             )
 
 
-def program_environment(config: WorkerConfig, settings: ProgramSettings, *, is_lab: bool) -> dict[str, str]:
-    """Return the complete environment for the user's program."""
+def program_environment(
+    config: WorkerConfig, settings: ProgramSettings, *, is_lab: bool, is_users_entry: bool = False
+) -> dict[str, str]:
+    """Return the complete environment for the user's program.
+
+    Args:
+        is_users_entry: Whether the connection settings come from the user's own files.
+    """
     variables = {
         name: value for name, value in os.environ.items() if not (is_lab and _OTHER_DATABASE.fullmatch(name))
     }
     provided = connection_variables(config, is_lab=is_lab)
-    variables |= _without_help(provided) if settings.unassisted else provided
+    if settings.unassisted:
+        provided = _as_in_production(provided) if is_users_entry else _without_help(provided)
+    variables |= provided
     variables.setdefault("PYTHONUNBUFFERED", "1")  # otherwise SIGTERM discards buffered output
     stated = {name: Template(value).safe_substitute(variables) for name, value in settings.env.items()}
     return variables | stated | {"PATH": search_path(settings)}
+
+
+def _as_in_production(variables: Mapping[str, str]) -> dict[str, str]:
+    """Return the variables for the user's own entry point, without a name that follows the primary.
+
+    The program resolves names itself. PGHOSTADDR would redirect its connections to any other of the user's hosts.
+    """
+    kept = {name: value for name, value in variables.items() if name != "PGHOSTADDR"}
+    kept["DATABASE_URL"] = _without_options(kept["DATABASE_URL"], ["hostaddr"])
+    kept["OUTLAST_HOST"] = kept["PGHOST"].partition(",")[0]
+    return kept
+
+
+def _without_options(url: str, names: Collection[str]) -> str:
+    start, _, query = url.partition("?")
+    others = [pair for pair in query.split("&") if pair.partition("=")[0] not in names]
+    return f"{start}?{'&'.join(others)}".removesuffix("?")
 
 
 def _without_help(variables: Mapping[str, str]) -> dict[str, str]:
@@ -116,9 +141,7 @@ def _without_help(variables: Mapping[str, str]) -> dict[str, str]:
         kept.pop("PGHOSTADDR", None)
         return kept | {"PGHOST": kept["OUTLAST_HOST"], "PGPORT": kept["OUTLAST_PORT"]}
     for name in ("DATABASE_URL", "JDBC_DATABASE_URL"):
-        url, _, query = kept[name].partition("?")
-        others = [pair for pair in query.split("&") if pair.partition("=")[0] not in _ASKS_FOR_PRIMARY]
-        kept[name] = f"{url}?{'&'.join(others)}".removesuffix("?")
+        kept[name] = _without_options(kept[name], _ASKS_FOR_PRIMARY)
     return kept
 
 
@@ -178,20 +201,27 @@ def connection_variables(config: WorkerConfig, *, is_lab: bool) -> dict[str, str
     return variables
 
 
-def hosts_file(variables: Mapping[str, str], primary_address: str) -> str:
+def hosts_file(
+    variables: Mapping[str, str], primary_address: str | None, known: Mapping[str, str] | None = None
+) -> str:
     """Return the program's /etc/hosts. Its length is constant, so that it can be overwritten in one write.
 
     A driver that supports only one host, such as node-postgres, resolves the whole comma-separated host list as one
     name. The file maps that name to the primary, as a DNS record would. Drivers that split the list do not use the
     entry.
+
+    Args:
+        primary_address: The primary's address, or None if no name may follow the primary.
+        known: The address of each name in the user's files.
     """
     names = variables["PGHOST"].split(",")
     addresses = variables.get("PGHOSTADDR", variables["PGHOST"]).split(",")
     lines = ["127.0.0.1 localhost client-1", "::1 localhost"]
-    lines += [f"{address} {name}" for address, name in zip(addresses, names, strict=False) if address != name]
-    if len(names) > 1:
+    fixed = {**(known or {}), **dict(zip(names, addresses, strict=False))}
+    lines += [f"{address} {name}" for name, address in fixed.items() if address != name]
+    if primary_address and len(names) > 1:
         address = primary_address if primary_address in addresses else addresses[0]
         lines.append(f"{address:15} {PRIMARY_NAME} {variables['PGHOST']}")
-    elif names == [PRIMARY_NAME]:
+    elif primary_address and names == [PRIMARY_NAME]:
         lines.append(f"{primary_address:15} {PRIMARY_NAME}")
     return "\n".join(lines) + "\n"

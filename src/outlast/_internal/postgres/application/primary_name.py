@@ -14,6 +14,7 @@ from typing import Final
 from outlast._internal.base.errors import ClusterError, OutlastError
 from outlast._internal.drill.workloads.config import WorkerConfig
 from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.hooks import HasHostNames
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.postgres.application import environment
 from outlast._internal.postgres.endpoint import EndpointSpec, endpoint_of
@@ -26,13 +27,16 @@ class PrimaryName:
     """The primary's entry in the /etc/hosts file that the user's program sees.
 
     After a promotion, the name moves to the new primary immediately, or after a delay if the cluster file's
-    ``endpoint`` section sets one.
+    ``endpoint`` section sets one. With ``is_fixed``, the file has only the names in the user's files.
     """
 
-    def __init__(self, cluster: Cluster, config: WorkerConfig, hosts_file: Path) -> None:
+    def __init__(
+        self, cluster: Cluster, config: WorkerConfig, hosts_file: Path, *, is_fixed: bool = False
+    ) -> None:
         self._cluster = cluster
         self._config = config
         self._file = hosts_file
+        self._is_fixed = is_fixed
         self._loop = asyncio.get_running_loop()
         self._primary = ""
         self._moves: list[Future[None]] = []
@@ -69,7 +73,9 @@ class PrimaryName:
 
     def _point_at(self, node: str) -> None:
         variables = environment.connection_variables(self._config, is_lab=True)
+        known = self._cluster.host_addresses if isinstance(self._cluster, HasHostNames) else {}
+        address = None if self._is_fixed else self._cluster.lab.hosts[node].address
         self._file.touch()
         with self._file.open("r+") as file:  # write in place, because the file is bind-mounted
-            file.write(environment.hosts_file(variables, self._cluster.lab.hosts[node].address))
+            file.write(environment.hosts_file(variables, address, known))
             file.truncate()

@@ -85,7 +85,10 @@ class ProgramSession:
         # Commits are read from the WAL only in a lab. The WAL of an attached cluster is not accessible, and also
         # holds other applications' commits.
         is_lab = not isinstance(self._cluster, ConfinesLoad)
-        self._name = PrimaryName(self._cluster, config, self._host.folder / worker.HOSTS_FILE)
+        is_users_entry = settings.unassisted and self._cluster.spec.traits.runs_user_files
+        self._name = PrimaryName(
+            self._cluster, config, self._host.folder / worker.HOSTS_FILE, is_fixed=is_users_entry
+        )
         self._watch = CommitWatch(self._cluster, config, tables, self._name.follow) if is_lab else None
         samples = self._host.folder / f"{config.name}{worker.SAMPLES_SUFFIX}"
         self._activity = (
@@ -104,7 +107,9 @@ class ProgramSession:
         because an activity's normal pause could then be mistaken for a fault.
         """
         self._answers: list[tuple[int, int]] = []
-        self._variables = environment.program_environment(config, settings, is_lab=is_lab)
+        self._variables = environment.program_environment(
+            config, settings, is_lab=is_lab, is_users_entry=is_users_entry
+        )
         self._secrets += http_settings.secrets(settings.http, self._variables)
         commands = [settings.argv, *settings.setup, *settings.processes.values()]
         self._secrets += secrets_of_program(self._variables, commands)
@@ -237,6 +242,7 @@ class ProgramSession:
             if not activity.has_rare_work(needs_writes=not self._reported_ns(ops)):
                 break
             await asyncio.sleep(5 * _POLL_S)
+        await activity.note_address_holders()
         activity.fault_ns = now_ns() + int(lead_s * NS_PER_S)
 
     def last_ack_ns(self) -> int:

@@ -22,3 +22,8 @@ WATCH_S: Final = 6
 def step(fault: str, on: str, heal: float | str, at_s: float = START_S, **params: JsonValue) -> Step:
     """Return a fault as an entry of a timeline."""
     return {"at": at_s, "fault": fault, "on": on, "heal": heal, "params": params}
+
+
+def action(name: str) -> Step:
+    """Return an action on the primary as the first entry of a timeline."""
+    return {"at": START_S, "action": name, "on": "primary"}

@@ -106,6 +106,7 @@ class AssessedFinding:
         other_failures: The titles of other failure scenarios with the same kind of finding and the same
             remedy.
         outage_ended: False if the cluster was still down when Outlast healed the fault or stopped waiting.
+        caused_by_cluster: In an assessment of a program, whether the cluster is at fault, and not the program.
     """
 
     kind: FindingKind
@@ -131,6 +132,7 @@ class AssessedFinding:
     remaining_risk: bool = False
     accepted_by_name: bool = False
     outage_ended: bool = True
+    caused_by_cluster: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -19,7 +19,9 @@ UNCERTAIN: Final = "the commit was discarded, and may have been acknowledged"
 
 HEADLINE: Final = "headline"
 """A key in ``finding.evidence[0].details``. Its value is one sentence that states the result for the user's program."""
+PROXY_KEEPS_SESSIONS: Final = "proxy-keeps-program-waiting"
 PROGRAM_CAUSES: Final = (
+    PROXY_KEEPS_SESSIONS,
     "program-slow-to-recover",
     "program-exited",
     "program-sql-check",

@@ -44,7 +44,10 @@ _OWN_OPTIONS: Final = {
     "--compose": ("compose", "allow_network", "accept_differences", "sets", "ignore"),
     "--kubernetes": ("kubernetes", "allow", "accept_differences", "cluster", "sets", "ignore"),
 }
-_FOR_A_PROGRAM: Final = ("setup", "http", "profile", "sets", "accept_differences", "jobs")
+_FOR_A_PROGRAM: Final = (
+    *("setup", "http", "profile", "sets", "accept_differences", "jobs"),
+    *("cluster", "ignore", "sarif_file", "translate", "system", "nodes", "format_"),
+)
 
 
 def given_options() -> dict[str, str]:
@@ -65,8 +68,9 @@ def check_combination(sources: tuple[str, ...], program: Sequence[str], options:
     _check_reports(sources, options)
     require_rules(options.ignore, "--ignore")
     if program:
-        hint = "a program is assessed in labs on this machine, on a preset or a cluster file"
+        hint = "a program is assessed in labs on this machine"
         _refuse_others(_FOR_A_PROGRAM, "a program after --", hint)
+        _refuse_standard_streams(sources, options)
         return
     if options.setup or options.http:
         key = "--setup" if options.setup else "--http"
@@ -92,7 +96,12 @@ def check_combination(sources: tuple[str, ...], program: Sequence[str], options:
         _check_place("--compose", sources, options)
     elif options.kubernetes is not None:
         _check_place("--kubernetes", sources, options)
-    elif STANDARD_STREAM in (*sources, options.sarif_file):
+    else:
+        _refuse_standard_streams(sources, options)
+
+
+def _refuse_standard_streams(sources: tuple[str, ...], options: AssessOptions) -> None:
+    if STANDARD_STREAM in (*sources, options.sarif_file):
         raise ConfigError("- works only with --review-only", hint="use a file instead")
 
 

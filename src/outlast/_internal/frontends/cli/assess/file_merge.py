@@ -21,7 +21,6 @@ from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.frontends.cli.assess.combinations import FOR_A_REVIEW, given_options
 from outlast._internal.frontends.cli.assess.file import PROGRAM_KEYS, AssessmentFile
 from outlast._internal.frontends.cli.assess.options import AssessOptions
-from outlast._internal.review.catalog import require_rules
 
 
 class MergedArguments:
@@ -91,11 +90,6 @@ class MergedArguments:
             values[name] = self._file.options[name]
             context.set_parameter_source(name, ParameterSource.DEFAULT_MAP)
             self._paths[key] = self._paths[f"--{key.replace('_', '-')}"] = (key,)
-        if self.program and "ignore" in values:  # the same file also serves --review-only
-            with self.locating_errors():
-                require_rules(values.pop("ignore"), "--ignore")
-            context.set_parameter_source("ignore", ParameterSource.DEFAULT)
-            self.unused.append("ignore")
         if typed.only and "accept" in values:
             selection, accepted = FailureSelection(only=typed.only), values["accept"]
             values["accept"] = tuple(

@@ -88,6 +88,7 @@ class StackCluster(HostControl, FeaturedServers):
             RULE_SETTINGS: dict(self.facts["settings"]),
         }
         self.stated_client_dsn = self.facts["entry"]
+        self.host_addresses: Mapping[str, str] = self.facts["names"]
         self._ways: dict[str, tuple[str, int]] = {}
         self._recordings: Path | None = None
 

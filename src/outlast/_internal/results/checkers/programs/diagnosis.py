@@ -16,13 +16,17 @@ from outlast._internal.results.checkers.programs.advice import advice
 from outlast._internal.results.checkers.programs.steady_state import MARGIN_NS, repeated_errors
 from outlast._internal.results.history.comparison import described_writes
 from outlast._internal.results.history.history import History
-from outlast._internal.results.history.programs import ProgramRecord
+from outlast._internal.results.history.programs import PROXY_KEEPS_SESSIONS, ProgramRecord
 from outlast._internal.results.history.steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait
 
 _READ_ONLY: Final = re.compile(r"cannot execute \w.* (in a read-only transaction|during recovery)")
 _NAMED_ERROR: Final = re.compile(r"[a-z](Error|Exception|Timeout)\b")
 _POOL_TIMEOUT: Final = re.compile(
     r"(?is)(?=.*time(d )?out)(?=.*(pool|acquir|checkout|trying to connect|get a conn))"
+)
+_CLOSE_SESSIONS: Final = (
+    "Make the proxy close them: `on-marked-down shutdown-sessions` in HAProxy, or `tcp_user_timeout` and keepalives "
+    "in PgBouncer. TCP timeouts in your program cannot help; only its own deadline for each query can."
 )
 _MISSED_SAMPLE_NS: Final = 18 * NS_PER_S // 10
 
@@ -73,6 +77,12 @@ def downtime_cause(
         back_ns: When the cluster accepted writes again.
         ended: Whether the program's downtime ended before the run did.
     """
+    if _are_held_by_proxy(history, waits):
+        sentence = (
+            f"The fault left {described_waits(record, waits)}. The proxy there stayed up, "
+            "but did not close its sessions with the dead server."
+        )
+        return Cause(PROXY_KEEPS_SESSIONS, sentence, remedy=_CLOSE_SESSIONS, permanent=True)
     printed = printed_error(record, back_ns)
     drivers = set(record.steady_state.drivers if record.steady_state else ())
     # With the other drivers, the advised timeouts close the socket, so a wait shows that they are missing.
@@ -84,6 +94,12 @@ def downtime_cause(
         )
         return quoting(cause_in_program(record, "program-pool-exhausted", sentence), printed)
     return quoting(_observed_cause(history, record, parts, waits, back_ns=back_ns, ended=ended), printed)
+
+
+def _are_held_by_proxy(history: History, waits: Sequence[SocketWait]) -> bool:
+    """Return whether a host lost power, and the program waits only for other hosts, which took its requests."""
+    dead = {host for fault in history.faults if fault.fault == "host_power_off" for host in fault.targets}
+    return bool(dead and waits) and not any(wait.is_unanswered or wait.host in dead for wait in waits)
 
 
 def printed_error(record: ProgramRecord, back_ns: int) -> str:
