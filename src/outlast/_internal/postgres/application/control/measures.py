@@ -18,7 +18,7 @@ from outlast._internal.postgres.application.control.tolerance import (
 from outlast._internal.postgres.application.control.trace import UNKNOWN, Measure, MeasuredSeconds
 from outlast._internal.results.history.comparison import ComparedMeasure, Likeness, MeasureKind
 
-_PILES: Final = (MeasureKind.ROWS, MeasureKind.SESSIONS, MeasureKind.OLDEST_TRANSACTION)
+_PILES: Final = (MeasureKind.ROWS, MeasureKind.OLDEST_TRANSACTION)
 _COMPLAINTS: Final = (MeasureKind.ERRORS, MeasureKind.BAD_RESPONSES)
 _MUST_GO_ON: Final = (
     MeasureKind.READS,
@@ -72,6 +72,8 @@ class PeriodComparison:
             return self._lost_work(name)
         if kind is MeasureKind.OUTPUT:
             return self._of_line(name, pair)
+        if kind is MeasureKind.SESSIONS:
+            return pair.piles_up() or pair.stopped()
         if kind in _PILES:
             return None if UNKNOWN in pair.period else pair.piles_up()
         if kind in _COMPLAINTS:
@@ -110,7 +112,8 @@ class PeriodComparison:
                 kind, REGULAR_SECONDS
             )
             is_usual = kind not in _DETAILS and np.count_nonzero(pair.period) >= least_seconds
-            if not is_usual and (kind, name) not in results:
+            is_reworded = kind is MeasureKind.OUTPUT and not pair.recent.any()
+            if (is_reworded or not is_usual) and (kind, name) not in results:
                 continue
             if kind.is_level:
                 figures = (pair.recent[-1], pair.period.min(), pair.period.max())

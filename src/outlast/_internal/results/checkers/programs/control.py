@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Final
 
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.wording import rounded_seconds
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.causes.cause import Cause
 from outlast._internal.results.checkers.durability.writes import seconds_in
+from outlast._internal.results.checkers.programs.advice import NEVER_RECONNECTED
 from outlast._internal.results.checkers.programs.diagnosis import cause_in_program, printed_error, quoting
 from outlast._internal.results.checkers.programs.downtime import RECOVERED_AFTER, RECOVERY
 from outlast._internal.results.checkers.programs.steady_state import MARGIN_NS
 from outlast._internal.results.history.comparison import ComparedMeasure, MeasureKind
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.programs import HEADLINE, ProgramRecord
+
+_TELLING: Final = (MeasureKind.OLDEST_TRANSACTION, MeasureKind.BAD_RESPONSES, MeasureKind.ERRORS)
+"""The differences that say more than that some work did not resume."""
 
 
 def with_comparison(finding: Finding, history: History, record: ProgramRecord) -> Finding:
@@ -24,13 +29,10 @@ def with_comparison(finding: Finding, history: History, record: ProgramRecord) -
         return finding
     different = [measure for measure in comparison.measures if measure.result == "different"]
     if finding.verdict is Verdict.FAIL:
-        is_open = any(measure.kind is MeasureKind.OLDEST_TRANSACTION for measure in different)
-        is_vague = finding.cause is not None and finding.cause.rule == "program-never-reconnected"
-        return (
-            replace(finding, cause=_cause(record, different, comparison.until_ns))
-            if is_open and is_vague
-            else finding
-        )
+        is_vague = finding.cause is not None and finding.cause.rule == NEVER_RECONNECTED
+        if is_vague and any(measure.kind in _TELLING for measure in different):
+            return replace(finding, cause=_cause(record, different, comparison.until_ns))
+        return finding
     if different and comparison.is_confirmed:
         return _failed(finding, history, _cause(record, different, comparison.until_ns), comparison.until_ns)
     doubts = _listed([measure for measure in comparison.measures if measure.result != "same"])
