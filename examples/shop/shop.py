@@ -14,6 +14,7 @@ def connect() -> psycopg.Connection:
     return psycopg.connect(
         os.environ["DATABASE_URL"],
         autocommit=True,
+        prepare_threshold=None,  # a transaction pooler may not carry prepared statements
         connect_timeout=2,
         tcp_user_timeout=3000,
         keepalives_idle=1,

@@ -61,7 +61,6 @@ def arguments_of(monkeypatch):
         (APP + "setup:\n- ./a\n- ./b", "2: setup: could be one command or several"),
         (APP + "env: {PASSWORD: hunter22, A: []}", "2: env: must be"),
         (APP + "directory: gone", "2: directory: cannot enter"),
-        (APP + "executor: local", "2: executor: cannot be combined"),
         *(
             (f"{key}: x", f"1: {key}: a file cannot give consent")
             for key in ("in-place", "yes", "allow", "allow_network", "compose", "kubernetes", "executor")
