@@ -352,6 +352,9 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
         return (yield)
     except UnavailableError as error:
         _unavailable(error, item.config)
+    finally:
+        if isinstance(cluster, OwnCluster):
+            cluster._refresh_endpoint()  # noqa: SLF001 - hidden from users
 
 
 @pytest.hookimpl(wrapper=True)

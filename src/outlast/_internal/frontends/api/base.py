@@ -128,7 +128,8 @@ class ClusterHandle(ABC):
         and contains no password.
 
         Args:
-            role: ``primary``, ``standby``, ``any`` or the name of a node.
+            role: ``primary``, ``standby``, ``any`` or the name of a node. On ``managed``, ``endpoint`` is the one
+                address that still leads to the old primary for a while after a promotion.
             parameters: libpq parameters to add or override.
         """
         return self.endpoints.dsn(role, **parameters)

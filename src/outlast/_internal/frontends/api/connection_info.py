@@ -71,6 +71,8 @@ class ConnectionInfo:
     """
     hostaddrs: Mapping[str, str] | None = None
     """libpq's ``hostaddr`` for the servers that have one, by name."""
+    endpoint: tuple[str, int] | None = None
+    """The address that stands in for a managed database's name, or None if the cluster has no such name."""
 
     def _hostaddrs_of(self, role: str) -> list[str]:
         """Return the ``hostaddr``, or "", of each server to try. The list is empty if no server has one."""
@@ -85,6 +87,11 @@ class ConnectionInfo:
             return list(self.entry), "read-write" if self.entry[1:] else "any"
         if role in self.servers:
             return [self.servers[role]], "any"
+        if role == "endpoint":
+            if self.endpoint is None:
+                hint = "use the preset managed, or set endpoint.stale_for"
+                raise ConfigError("this cluster has no endpoint", hint=hint)
+            return [self.endpoint], "any"
         if role not in ATTRIBUTES:
             there = ", ".join((*ATTRIBUTES, *self.servers))
             raise ConfigError(f"{role!r} is neither a role nor a node", hint=f"choose one of: {there}")

@@ -35,6 +35,7 @@ from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.frontends.api.acked_writes import READ_TIMEOUT_S
 from outlast._internal.frontends.api.base import ClusterHandle, Limits
 from outlast._internal.frontends.api.connection_info import ConnectionInfo
+from outlast._internal.frontends.api.endpoint_port import EndpointPort
 from outlast._internal.frontends.api.loop_thread import LoopThread
 from outlast._internal.frontends.api.recording import LONGEST_S, SEED_BITS, Recorded, Recording
 from outlast._internal.lab.clusters import lifecycle, lookup
@@ -48,6 +49,7 @@ from outlast._internal.lab.interfaces.safety import adapted
 from outlast._internal.lab.interfaces.sealed_hosts import entry_ports
 from outlast._internal.lab.interfaces.wait import wait_until_ready
 from outlast._internal.lab.routes.registry import route as route_to
+from outlast._internal.postgres.endpoint import endpoint_of
 from outlast._internal.postgres.servers.views import Connection
 from outlast._internal.results.checkers.definition import LIMITS
 from outlast._internal.results.report.fault_report import ending_note
@@ -101,6 +103,7 @@ class OwnCluster(ClusterHandle):
         self._running: Cluster | None = None
         self._injections: Injections | None = None
         self._operator: Future[None] | None = None
+        self._endpoint: EndpointPort | None = None
         self._unhealed: dict[Injected, OpenInjection] = {}
         self.keep = keep
         self.uses_fast_forward = fast_forward
@@ -117,6 +120,11 @@ class OwnCluster(ClusterHandle):
         self.name = running.lab.name
         self._injections = Injections(running, now_ns(), self._say)
         self._operator = self._runner.start(self._operate())
+        try:
+            self._runner.run(self._open_endpoint())
+        except BaseException:
+            self.__exit__(None, None, None)
+            raise
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
@@ -127,6 +135,8 @@ class OwnCluster(ClusterHandle):
                     recording.abandon()
             if self._operator is not None:
                 self._operator.cancel()
+            if self._endpoint is not None:
+                self._runner.run(self._endpoint.close(), finish=True)
             self._runner.run(self._leave(), finish=True)
         finally:
             self._running = None
@@ -141,6 +151,17 @@ class OwnCluster(ClusterHandle):
         running = lookup.attach(self.name)
         await wait_until_ready(running, self.limits.ready_s)
         return running
+
+    async def _open_endpoint(self) -> None:
+        if endpoint_of(self.spec):
+            endpoint = EndpointPort(self.running)
+            await endpoint.open()
+            self._endpoint = endpoint
+
+    def _refresh_endpoint(self) -> None:
+        """End the endpoint's stale period, so that the next test and its fixtures reach the primary."""
+        if self._endpoint is not None:
+            self._runner.run(self._endpoint.catch_up())
 
     async def _operate(self) -> None:
         """Stand in for a human operator, who performs failovers if the cluster has no manager. Runs until cancelled."""
@@ -207,6 +228,7 @@ class OwnCluster(ClusterHandle):
             str(running.credentials.passfile),
             certificates.libpq_parameters(running.lab.folder),
             entry=tuple(("127.0.0.1", port) for port in entry_ports(running.lab)),
+            endpoint=self._endpoint.address if self._endpoint else None,
         )
 
     def route(self, kind: str, role: str = "primary") -> str:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from abc import ABC, abstractmethod
 from concurrent.futures import Future
 from pathlib import Path
 from typing import Final
@@ -23,20 +24,15 @@ from outlast._internal.postgres.faults.sql_fault import rows
 _RETURN_TIMEOUT_S: Final = 20.0
 
 
-class PrimaryName:
-    """The primary's entry in the /etc/hosts file that the user's program sees.
+class MovingName(ABC):
+    """A name for the primary.
 
     After a promotion, the name moves to the new primary immediately, or after a delay if the cluster file's
-    ``endpoint`` section sets one. With ``is_fixed``, the file has only the names in the user's files.
+    ``endpoint`` section sets one.
     """
 
-    def __init__(
-        self, cluster: Cluster, config: WorkerConfig, hosts_file: Path, *, is_fixed: bool = False
-    ) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
-        self._config = config
-        self._file = hosts_file
-        self._is_fixed = is_fixed
         self._loop = asyncio.get_running_loop()
         self._primary = ""
         self._moves: list[Future[None]] = []
@@ -70,6 +66,25 @@ class PrimaryName:
                 await wait_for(absence, _RETURN_TIMEOUT_S, f"{old} to return")
         await asyncio.sleep(endpoint.stale_s)
         self._point_at(new)
+
+    @abstractmethod
+    def _point_at(self, node: str) -> None:
+        """Send new connections to ``node``."""
+
+
+class PrimaryName(MovingName):
+    """The primary's entry in the /etc/hosts file that the user's program sees.
+
+    With ``is_fixed``, the file has only the names in the user's files.
+    """
+
+    def __init__(
+        self, cluster: Cluster, config: WorkerConfig, hosts_file: Path, *, is_fixed: bool = False
+    ) -> None:
+        super().__init__(cluster)
+        self._config = config
+        self._file = hosts_file
+        self._is_fixed = is_fixed
 
     def _point_at(self, node: str) -> None:
         variables = environment.connection_variables(self._config, is_lab=True)

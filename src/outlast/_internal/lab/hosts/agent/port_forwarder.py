@@ -143,15 +143,27 @@ class Gate:
             return
         _set_keepalive(far_writer.get_extra_info("socket"))
         try:
-            await asyncio.gather(_pump(reader, far_writer), _pump(far_reader, writer))
-        except OSError:
-            # One side was reset, so abort the other side too instead of closing it cleanly.
-            writer.transport.abort()
-            far_writer.transport.abort()
+            await splice(reader, writer, far_reader, far_writer)
         finally:
             self._open -= 1
-            writer.close()
-            far_writer.close()
+
+
+async def splice(
+    reader: asyncio.StreamReader,
+    writer: asyncio.StreamWriter,
+    far_reader: asyncio.StreamReader,
+    far_writer: asyncio.StreamWriter,
+) -> None:
+    """Copy between two connections until both have ended, and close them."""
+    try:
+        await asyncio.gather(_pump(reader, far_writer), _pump(far_reader, writer))
+    except OSError:
+        # One side was reset, so abort the other side too instead of closing it cleanly.
+        writer.transport.abort()
+        far_writer.transport.abort()
+    finally:
+        writer.close()
+        far_writer.close()
 
 
 def _set_keepalive(far: socket.socket) -> None:
