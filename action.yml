@@ -1,10 +1,13 @@
 name: Outlast
 description: Prove that a PostgreSQL cluster survives, in a job on a Linux runner
 # With a copy of this repository in yours: `uses: ./vendor/outlast`. It installs Outlast from that copy.
+# templates/survives.yml runs the command and keeps the reports in the same way.
 inputs:
   run:
-    description: A suite or a drill with its options, as after `outlast`
-    default: suite failover --profile fast
+    description: >-
+      The command, as after `outlast` in a shell. By default, `assess` if there is an outlast.yaml,
+      and otherwise `suite failover --profile fast`
+    default: ""
   reports:
     description: Folder for the verdicts as JUnit and the reports as pages, kept as an artifact
     default: outlast-reports
@@ -21,29 +24,80 @@ runs:
     - name: Let an ordinary user make namespaces
       shell: bash
       run: sudo sysctl -q -w kernel.apparmor_restrict_unprivileged_userns=0 || true
-    - name: Install
+    - name: Identify the installation
+      id: installation
       shell: bash
       run: |
-        python3 -m venv "$RUNNER_TEMP/outlast"
-        "$RUNNER_TEMP/outlast/bin/pip" install --quiet "$GITHUB_ACTION_PATH[all]"
-        echo "$RUNNER_TEMP/outlast/bin" >> "$GITHUB_PATH"
+        # The application's Python may be too old for Outlast.
+        python=python3
+        python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' || python=/usr/bin/python3
+        python=$("$python" -c 'import os, sys; print(os.path.realpath(sys.executable))')
+        cd "$GITHUB_ACTION_PATH"
+        digest=$({
+          echo "$python $RUNNER_TEMP"; "$python" -VV; uname -m; cat /etc/os-release
+          find pyproject.toml src examples -type f ! -name '*.pyc' -exec sha256sum {} + | sort
+        } | sha256sum)
+        printf '%s\n' "python=$python" "key=outlast-${digest%% *}" >> "$GITHUB_OUTPUT"
+    - id: cache
+      uses: actions/cache/restore@v4
+      with: {key: "${{ steps.installation.outputs.key }}", path: "${{ runner.temp }}/outlast"}
+    - name: Install
+      shell: bash
+      env: {KEY: "${{ steps.installation.outputs.key }}", PYTHON: "${{ steps.installation.outputs.python }}"}
+      run: |
+        venv=$RUNNER_TEMP/outlast
+        if [[ ! -f $venv/$KEY ]]; then
+          "$PYTHON" -I -m venv --clear "$venv"
+          "$venv/bin/python" -I -m pip install --quiet "${GITHUB_ACTION_PATH}[all]"
+          mkdir "$venv/commands"
+          ln -s ../bin/{outlast,holdfast,pgbalancer-cluster,raftlog} "$venv/commands"
+          touch "$venv/$KEY"
+        fi
+        echo "$venv/commands" >> "$GITHUB_PATH"
         echo "OUTLAST_STATE=$RUNNER_TEMP/outlast-state" >> "$GITHUB_ENV"
+    # actions/cache itself saves nothing if the verdict fails the job.
+    - if: steps.cache.outputs.cache-hit != 'true'
+      uses: actions/cache/save@v4
+      with: {key: "${{ steps.installation.outputs.key }}", path: "${{ runner.temp }}/outlast"}
     - name: Run
       shell: bash
       env: {WORDS: "${{ inputs.run }}", REPORTS: "${{ inputs.reports }}"}
       run: |
         mkdir -p "$REPORTS"
-        read -ra words <<< "$WORDS"
-        outlast "${words[@]}" --junit "$REPORTS/verdicts.xml" | tee "$REPORTS/verdicts.txt"
+        rm -f "$REPORTS"/verdicts.{md,txt,xml}
+        if [[ $WORDS != *[![:space:]]* ]]; then
+          WORDS="suite failover --profile fast"
+          if [[ -e outlast.yaml || -e outlast.yml ]]; then WORDS=assess; fi
+        fi
+        # In an array, a line break only separates arguments. Operators, such as a pipe, are not allowed there.
+        script="words=($WORDS"$'\n); outlast "${words[@]}"'
+        if ! bash -n <<< "$script" 2>/dev/null; then
+          script="outlast $WORDS"
+          if [[ ${WORDS//$'\\\n'/} == *$'\n'*[![:space:]]* ]]; then
+            echo "run: close each quote; with a pipe, a redirection or &&, join the lines with backslashes" >&2
+            exit 64
+          fi
+        fi
+        # Outlast's environment comes last, so that the application keeps its own python.
+        PATH="$PATH:$RUNNER_TEMP/outlast/bin" OUTLAST_REPORTS=$(realpath "$REPORTS") \
+          bash -eo pipefail -c "$script" | tee "$REPORTS/verdicts.txt"
     - name: Keep what was seen
       if: always()
       shell: bash
       env: {REPORTS: "${{ inputs.reports }}"}
       run: |
+        mkdir -p "$REPORTS"
+        if [[ ! -s $REPORTS/verdicts.md && -s $REPORTS/verdicts.txt ]]; then
+          # Unlike a fenced block, an indented one cannot be ended by its text.
+          tr -d '\r' < "$REPORTS/verdicts.txt" | sed 's/^/    /' > "$REPORTS/verdicts.md"
+        elif [[ ! -s $REPORTS/verdicts.md ]]; then
+          echo "Outlast printed no result. See the job's log." > "$REPORTS/verdicts.md"
+        fi
+        head -c 1000000 "$REPORTS/verdicts.md" >> "$GITHUB_STEP_SUMMARY" # GitHub drops a summary above 1 MiB
+        shopt -s nullglob
         for run in "$OUTLAST_STATE"/runs/*/; do
           outlast report "$run" --html "$REPORTS/$(basename "$run").html" || true
         done
-        (echo '```text'; cat "$REPORTS/verdicts.txt"; echo '```') >> "$GITHUB_STEP_SUMMARY"
         outlast down --all
     - name: Name the artifact
       id: artifact

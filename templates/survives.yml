@@ -1,11 +1,14 @@
 # A GitLab CI/CD template. With a copy of this repository in yours: `include: local: vendor/outlast/templates/survives.yml`.
 # As a component, from a project of its own on your server, it needs the input `source`.
 # The runner must allow namespaces in its containers: privileged = true, or a shell executor.
+# action.yml runs the command and keeps the reports in the same way.
 spec:
   inputs:
     run:
-      description: A suite or a drill with its options, as after `outlast`
-      default: suite failover --profile fast
+      description: >-
+        The command, as after `outlast` in a shell. By default, `assess` if there is an outlast.yaml,
+        and otherwise `suite failover --profile fast`
+      default: ""
     source:
       description: What pip installs, such as a directory, a wheel or the URL of your copy of the repository
       default: ./vendor/outlast[all]
@@ -15,16 +18,61 @@ survives:
   timeout: 1h
   variables:
     OUTLAST_STATE: $CI_PROJECT_DIR/outlast-state
+    OUTLAST_CI_VENV: $CI_PROJECT_DIR/.outlast-venv
+    OUTLAST_CI_RUN: {value: "$[[ inputs.run ]]", expand: false}
+  cache: {key: outlast-venv, paths: [.outlast-venv], when: always}
   script:
-    - python -m pip install --quiet '$[[ inputs.source ]]'
-    - mkdir -p outlast-reports
-    - outlast $[[ inputs.run ]] --junit outlast-reports/verdicts.xml
-  after_script:
     - |
+      # The application's Python may be too old for Outlast.
+      python=python3
+      python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' || python=/usr/bin/python3
+      venv=$OUTLAST_CI_VENV
+      digest=$({ echo "$venv"; command -v "$python"; "$python" -VV; uname -m; cat /etc/os-release; } | sha256sum)
+      if [[ -f $venv/${digest%% *} ]]; then
+        # Keep only the dependencies, because the source may have changed without a new version.
+        "$venv/bin/python" -I -m pip uninstall --quiet --yes outlast
+      else
+        "$python" -I -m venv --clear "$venv"
+        mkdir "$venv/commands"
+        ln -s ../bin/{outlast,holdfast,pgbalancer-cluster,raftlog} "$venv/commands"
+      fi
+      "$venv/bin/python" -I -m pip install --quiet '$[[ inputs.source ]]'
+      touch "$venv/${digest%% *}"
+    - export PATH="$OUTLAST_CI_VENV/commands:$PATH"
+    - |
+      mkdir -p outlast-reports
+      rm -f outlast-reports/verdicts.{md,txt,xml}
+      if [[ $OUTLAST_CI_RUN != *[![:space:]]* ]]; then
+        OUTLAST_CI_RUN="suite failover --profile fast"
+        if [[ -e outlast.yaml || -e outlast.yml ]]; then OUTLAST_CI_RUN=assess; fi
+      fi
+      # In an array, a line break only separates arguments. Operators, such as a pipe, are not allowed there.
+      script="words=($OUTLAST_CI_RUN"$'\n); outlast "${words[@]}"'
+      if ! bash -n <<< "$script" 2>/dev/null; then
+        script="outlast $OUTLAST_CI_RUN"
+        if [[ ${OUTLAST_CI_RUN//$'\\\n'/} == *$'\n'*[![:space:]]* ]]; then
+          echo "run: close each quote; with a pipe, a redirection or &&, join the lines with backslashes" >&2
+          exit 64
+        fi
+      fi
+      # Outlast's environment comes last, so that the application keeps its own python.
+      PATH="$PATH:$OUTLAST_CI_VENV/bin" OUTLAST_REPORTS=$(realpath outlast-reports) \
+        bash -eo pipefail -c "$script" | tee "outlast-reports/verdicts.txt"
+  after_script:
+    - export PATH="$OUTLAST_CI_VENV/commands:$PATH"
+    - |
+      mkdir -p outlast-reports
+      if [[ ! -s outlast-reports/verdicts.md && -s outlast-reports/verdicts.txt ]]; then
+        # Unlike a fenced block, an indented one cannot be ended by its text.
+        tr -d '\r' < "outlast-reports/verdicts.txt" | sed 's/^/    /' > "outlast-reports/verdicts.md"
+      elif [[ ! -s outlast-reports/verdicts.md ]]; then
+        echo "Outlast printed no result. See the job's log." > "outlast-reports/verdicts.md"
+      fi
+      shopt -s nullglob
       for run in "$OUTLAST_STATE"/runs/*/; do
         outlast report "$run" --html "outlast-reports/$(basename "$run").html" || true
       done
-    - outlast down --all
+      outlast down --all
   artifacts:
     when: always
     expire_in: 2 weeks

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from outlast._internal.results.report.lines import Lines, Span, wrap
+from outlast._internal.results.report.markdown import MarkdownLines
 
 _GAP: Final = 2
 _ROOM_MIN: Final = 16
@@ -18,6 +19,9 @@ def add_columns(out: Lines, rows: Sequence[Sequence[Span]], wrapped: int = 0) ->
     Args:
         wrapped: The index of the column whose text is wrapped, so that the table fits the width.
     """
+    if isinstance(out, MarkdownLines):
+        out.table(rows)
+        return
     widths = _widths(rows)
     room = max(_ROOM_MIN, out.width - (sum(widths) - widths[wrapped]))
     texts = [_fitted(row[wrapped][0], room) or [""] for row in rows]

@@ -1,4 +1,4 @@
-"""Prints an assessment's report on a terminal."""
+"""Prints an assessment's report on a terminal, or renders the same report as Markdown."""
 
 from __future__ import annotations
 
@@ -58,6 +58,7 @@ from outlast._internal.results.history.assessment import Assessment, ConfigChang
 from outlast._internal.results.history.programs import OUTPUT_FILE
 from outlast._internal.results.report.lab_differences import add_differences
 from outlast._internal.results.report.lines import WIDTH_MAX, Lines, Span
+from outlast._internal.results.report.markdown import MarkdownLines
 from outlast._internal.results.report.review import add_review
 
 _LIST_CHARS_MAX: Final = 130
@@ -68,23 +69,21 @@ _DIFF_STYLES: Final = {"file": "bold", "hunk": "cyan", "added": "green", "remove
 
 def print_assessment(console: Console, assessment: Assessment, *, verbose: bool = False) -> None:
     """Print an assessment. ``verbose`` adds timelines, the diff of each fix, and the commands for reruns."""
-    out = _overview(console, assessment, verbose)
-    _recommendation(out, assessment, verbose)
-    add_review(out, assessment.review)
-    for entry in finding_entries(assessment):
-        _finding(out, entry, verbose, is_programs=bool(assessment.program))
-    _limits(out, assessment, verbose)
-    out.line()
-    for note in acceptance_notes(assessment):
-        out.prose(note)
-    if not assessment.program:
-        out.prose(simulation_note(assessment))
+    out = Lines(console, 3, LABEL_WIDTH)
+    _full_report(out, assessment, verbose)
     if verbose and assessment.replay:
         out.line(("Repeat: ", "dim"), (assessment.replay, ""))
     if assessment.store:
         label, command = ("Stored: ", "") if verbose else ("Details: ", "outlast report -v ")
         out.line((label, "dim"), (command + shlex.quote(assessment.store), ""))
     out.print()
+
+
+def markdown(assessment: Assessment) -> str:
+    """Return the report for the summary of a CI job."""
+    out = MarkdownLines()
+    _full_report(out, assessment, verbose=False)
+    return out.text()
 
 
 def print_assessment_summary(console: Console, assessment: Assessment, reference: str) -> None:
@@ -149,15 +148,23 @@ def _patch(out: Lines, assessment: Assessment, changes: Sequence[ConfigChange]) 
         _steps(out, steps_after_patch(changes))
 
 
-def _overview(console: Console, assessment: Assessment, verbose: bool) -> Lines:
-    out = Lines(console, 3, LABEL_WIDTH)
+def _full_report(out: Lines, assessment: Assessment, verbose: bool) -> None:
     add_headline(out, assessment)
     add_differences(out, assessment.differences)
     _duties(out, assessment, verbose)
     _recovery_table(out, assessment, verbose)
     add_comparison(out, assessment, verbose=True)
     add_before_after(out, assessment)
-    return out
+    _recommendation(out, assessment, verbose)
+    add_review(out, assessment.review)
+    for entry in finding_entries(assessment):
+        _finding(out, entry, verbose, is_programs=bool(assessment.program))
+    _limits(out, assessment, verbose)
+    out.line()
+    for note in acceptance_notes(assessment):
+        out.prose(note)
+    if not assessment.program:
+        out.prose(simulation_note(assessment))
 
 
 def _duties(out: Lines, assessment: Assessment, verbose: bool) -> None:

@@ -1,12 +1,14 @@
-"""Checks the files that ``--html`` and ``--junit`` name, before a command starts its work."""
+"""Checks the files that ``--html`` and ``--junit`` name, and writes the reports for CI."""
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Sequence
+import os
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.frontends.cli.output import write_file
 
 
 def check_outputs(sources: Sequence[str], html_file: str | None, junit_file: str | None) -> None:
@@ -38,6 +40,22 @@ def check_overwrites(sources: Sequence[str], html_file: str | None, junit_file: 
                 f"{file} is not a report, and would be overwritten", key=option, hint="use another name"
             )
         taken.add(path)
+
+
+def write_junit(junit_file: str | None, render: Callable[[], str]) -> None:
+    """Write the JUnit XML to the file that ``--junit`` names, and to ``$OUTLAST_REPORTS``."""
+    if junit_file is not None:
+        write_file(junit_file, render())
+    write_ci_report("verdicts.xml", render)
+
+
+def write_ci_report(name: str, render: Callable[[], str]) -> None:
+    """Write a report to the directory ``$OUTLAST_REPORTS``, if that is set.
+
+    A CI job cannot add an option instead, because the user's command may refuse it or have it already.
+    """
+    if directory := os.environ.get("OUTLAST_REPORTS"):
+        write_file(str(Path(directory, name)), render())
 
 
 def _is_markup(path: Path) -> bool:

@@ -46,11 +46,13 @@ def search_path(settings: ProgramSettings) -> str:
     """Return the PATH for the user's program.
 
     Unless the drill's ``env`` sets PATH, the directory of Outlast's Python is inserted before the first system
-    directory.
+    directory. If it is on PATH already, it keeps its place.
     """
     if "PATH" in settings.env:
         return Template(settings.env["PATH"]).safe_substitute(os.environ)
     own, directories = str(Path(sys.executable).parent), os.get_exec_path()
+    if own in directories:
+        return os.pathsep.join(directories)
     first = next(
         (at for at, directory in enumerate(directories) if _SYSTEM_DIRECTORY.fullmatch(directory)),
         len(directories),

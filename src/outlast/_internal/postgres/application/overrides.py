@@ -32,7 +32,7 @@ def with_program(
     keeps_path = False
     written = None if name == BY_HAND else drill_document(name).data.get("workload")
     if not isinstance(written, dict) or not written.get("command"):
-        keeps_path = bool(shutil.which(program[0]))
+        keeps_path = "/" in program[0] or bool(shutil.which(program[0]))  # the setup may build a path
         replaced = written.get("pgbench") if isinstance(written, dict) else None
         given = replaced if isinstance(replaced, dict) else {}
         kept = {

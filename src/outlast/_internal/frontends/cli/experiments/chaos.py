@@ -39,8 +39,8 @@ from outlast._internal.frontends.cli.options import (
     set_option,
     webhook_option,
 )
-from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json, write_file
-from outlast._internal.frontends.cli.report_files import check_overwrites
+from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json
+from outlast._internal.frontends.cli.report_files import check_overwrites, write_junit
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.lab.routes.registry import outage_model, own_route, with_route
 from outlast._internal.results.report.junit import junit
@@ -129,8 +129,7 @@ async def chaos(scenario: str, options: ChaosOptions) -> int:
         result = await _run(scenario, options, request)
         progress(f"verdict: {result.verdict}")
     report = result.report()
-    if options.junit_file is not None:
-        write_file(options.junit_file, junit([report]))
+    write_junit(options.junit_file, lambda: junit([report]))
     if options.as_json:
         print_json(
             {

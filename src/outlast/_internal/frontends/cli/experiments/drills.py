@@ -60,8 +60,8 @@ from outlast._internal.frontends.cli.options import (
     set_option,
     webhook_option,
 )
-from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
-from outlast._internal.frontends.cli.report_files import check_outputs
+from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json, say
+from outlast._internal.frontends.cli.report_files import check_outputs, write_junit
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.lab.hosts.program_folders import PROGRAM_PATHS
 from outlast._internal.lab.interfaces.startup import ONLY_OWN_CLIENTS
@@ -241,8 +241,7 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
 def _conclude(reports: Sequence[RunReport | CodeCheckReport], options: DrillOptions) -> int:
     if options.tap:
         say(tap(reports))
-    if options.junit_file is not None:
-        write_file(options.junit_file, junit(reports))
+    write_junit(options.junit_file, lambda: junit(reports))
     verdict = worst(report.verdict for report in reports)
     if options.as_json:
         documents: list[JSON] = [report.to_document() for report in reports]

@@ -34,8 +34,8 @@ from outlast._internal.frontends.cli.options import (
     seed_option,
     set_option,
 )
-from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json, write_file
-from outlast._internal.frontends.cli.report_files import check_overwrites
+from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json
+from outlast._internal.frontends.cli.report_files import check_overwrites, write_junit
 from outlast._internal.lab.clusters import lifecycle, lookup
 from outlast._internal.lab.interfaces.base import Cluster, HasCandidates, HasPrimary, HasServers, Switchable
 from outlast._internal.postgres.soak.log_files import SoakLogs
@@ -149,8 +149,7 @@ async def soak(options: SoakOptions) -> int:
         except (ClusterError, HistoryError) as error:
             return _never_began(diary, f"ended early: {error.message}", options.as_json)
     report = result.report()
-    if options.junit_file is not None:
-        write_file(options.junit_file, junit([report]))
+    write_junit(options.junit_file, lambda: junit([report]))
     if options.as_json:
         print_json(_document(report))
     else:

@@ -37,9 +37,8 @@ from outlast._internal.frontends.cli.output import (
     asynchronous,
     print_json,
     say,
-    write_file,
 )
-from outlast._internal.frontends.cli.report_files import check_outputs
+from outlast._internal.frontends.cli.report_files import check_outputs, write_junit
 from outlast._internal.postgres.workloads.drivers.kit import KIT
 from outlast._internal.postgres.workloads.drivers.scorecard import print_scorecard, scorecard
 from outlast._internal.postgres.workloads.drivers.scorecard_page import write_scorecard_page
@@ -140,8 +139,7 @@ async def suite(name: str, options: SuiteOptions) -> int:
         report = await run_suite(loaded, request, (lambda _member: None) if options.as_json else printer.show)
     if not report.ran:
         raise nothing_to_run(loaded, report.members, request)
-    if options.junit_file is not None:
-        write_file(options.junit_file, junit(report.members))
+    write_junit(options.junit_file, lambda: junit(report.members))
     card = scorecard(report.members)
     if options.as_json:
         print_json(report.to_document() | ({"scorecard": card.to_document()} if card.rows else {}))

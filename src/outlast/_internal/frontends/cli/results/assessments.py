@@ -5,10 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 
 from outlast._internal.assess.report import document, html, junit, print_assessment
-from outlast._internal.assess.report.terminal import print_assessment_summary
+from outlast._internal.assess.report.terminal import markdown, print_assessment_summary
 from outlast._internal.drill.run.lookup import run_reference
 from outlast._internal.frontends.cli.console import ERR, OUT
-from outlast._internal.frontends.cli.output import EXIT_CODES, MANNER, print_json, write_file
+from outlast._internal.frontends.cli.output import EXIT_CODES, MANNER, print_json
+from outlast._internal.frontends.cli.report_files import write_ci_report, write_junit
 from outlast._internal.results.history.assessment import Assessment
 from outlast._internal.results.report.literal import literal_text
 
@@ -31,8 +32,8 @@ def show_assessment(
             print_assessment_summary(OUT, assessment, run_reference(assessment.store))
         else:
             print_assessment(OUT, assessment, verbose=MANNER.verbose)
-    if junit_file is not None:
-        write_file(junit_file, junit(assessment))
+    write_junit(junit_file, lambda: junit(assessment))
+    write_ci_report("verdicts.md", lambda: markdown(assessment))
     if html_file is not None:
         from outlast._internal.results.report.html.write import write_html
 

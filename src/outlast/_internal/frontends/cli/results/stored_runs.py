@@ -13,8 +13,8 @@ from outlast._internal.base.errors import ConfigError, HistoryError
 from outlast._internal.drill.run.lookup import directory_with, find_run, resolve_last
 from outlast._internal.frontends.cli.console import ERR, OUT
 from outlast._internal.frontends.cli.options import json_option, junit_option
-from outlast._internal.frontends.cli.output import EXIT_CODES, print_json, write_file
-from outlast._internal.frontends.cli.report_files import check_overwrites
+from outlast._internal.frontends.cli.output import EXIT_CODES, print_json
+from outlast._internal.frontends.cli.report_files import check_overwrites, write_junit
 from outlast._internal.frontends.cli.results.assessments import show_assessment
 from outlast._internal.frontends.cli.results.unfinished import report_unfinished
 from outlast._internal.lab.hosts.state import run_folder
@@ -147,8 +147,7 @@ def report(stores: Sequence[str], html_file: str | None, as_json: bool, junit_fi
         run_report(history, document, folder)
         for (history, document), folder in zip(runs, folders, strict=True)
     ]
-    if junit_file is not None:
-        write_file(junit_file, junit(reports))
+    write_junit(junit_file, lambda: junit(reports))
     if html_file is not None:
         from outlast._internal.results.report.html import write_page
 

@@ -1,0 +1,124 @@
+"""The action and the GitLab template pass on a command as a shell would, and actionlint accepts the workflows.
+
+Here, ``outlast`` only prints its arguments. tests/nightly/project/test_ci_templates.py runs the real one.
+"""
+
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import conda_programs
+import pytest
+from checkout import CHECKOUT
+from ci_jobs import GitHubJob, GitLabJob
+from markdown_it import MarkdownIt
+from ruamel.yaml import YAML
+
+from outlast._internal.postgres.application.environment import search_path
+from outlast._internal.postgres.application.settings import ProgramSettings
+
+
+@pytest.fixture(params=[GitHubJob, GitLabJob])
+def job(request, tmp_path):
+    program = tmp_path / "bin/outlast"
+    program.parent.mkdir()
+    program.write_text('#!/bin/sh\nprintf "%s;" "$@"\n[ "$1" != unknown ] || exit 2\n')
+    program.chmod(0o755)
+    job = request.param(tmp_path)
+    job.environment |= {
+        "PATH": f"{program.parent}:/usr/bin:/bin",
+        "OUTLAST_STATE": str(tmp_path),
+        "APP": "a b",
+    }
+    return job
+
+
+def arguments(job, **inputs):
+    assert job.run(installs=False, **inputs) == 0
+    return (job.reports / "verdicts.txt").read_text()
+
+
+@pytest.mark.parametrize(
+    ("run", "expected"),
+    [
+        ("assess managed -- gunicorn shop:app", "assess;managed;--;gunicorn;shop:app;"),
+        (
+            "assess --setup 'python manage.py migrate' -- app",
+            "assess;--setup;python manage.py migrate;--;app;",
+        ),
+        ("assess managed\n-- python app.py\n", "assess;managed;--;python;app.py;"),
+        ("assess \\\n managed # it's ours\n--setup 'a\nb | c'", "assess;managed;--setup;a\nb | c;"),
+        ("""assess "$APP" '$APP' outlast-rep* $(echo c)""", "assess;a b;$APP;outlast-reports;c;"),
+        ("doctor > log && \\\noutlast ls | tr l L\n", "Ls;"),
+    ],
+)
+def test_the_command_gets_the_arguments_that_a_shell_gives(job, run, expected):
+    assert arguments(job, run=run) == expected
+
+
+@pytest.mark.parametrize("name", ["outlast.yaml", "outlast.yml"])
+def test_the_default_command_depends_on_outlast_yaml(job, name):
+    assert arguments(job) == "suite;failover;--profile;fast;"
+    (job.project / name).touch()
+    assert arguments(job) == "assess;"
+    assert arguments(job, run="doctor") == "doctor;"
+
+
+@pytest.mark.parametrize("run", ["unknown", "unknown | cat", "unknown; true"])
+def test_the_job_exits_as_the_command_does(job, run):
+    assert job.run(installs=False, run=run) == 2
+    assert "unknown" in job.summary.read_text()
+
+
+@pytest.mark.parametrize(("run", "code"), [("assess 'a", 2), ("assess\n-- app | cat", 64)])
+def test_a_malformed_command_is_not_run_and_shows_no_earlier_result(job, run, code):
+    arguments(job, run="PASS")
+    assert job.run(installs=False, run=run) == code
+    assert job.summary.read_text() == "Outlast printed no result. See the job's log.\n"
+
+
+def test_output_stays_in_its_code_block(job):
+    arguments(job, run="'a\n```\n\n# b\r<b>'")
+    assert [token.type for token in MarkdownIt().parse(job.summary.read_text())] == ["code_block"]
+
+
+def test_actionlint_accepts_the_workflows_and_the_actions_steps(tmp_path):
+    prefix = conda_programs.CACHE / "actionlint-1.7"
+    conda_programs.install(prefix, ["actionlint 1.7.*"], "10 MB")
+    subprocess.run(["git", "init", "--quiet", tmp_path], check=True)
+    workflows = shutil.copytree(CHECKOUT / ".github/workflows", tmp_path / ".github/workflows")
+    shutil.copy(CHECKOUT / "examples/ci/github-actions.yml", workflows)
+    (tmp_path / "vendor/outlast").mkdir(parents=True)
+    shutil.copy(CHECKOUT / "action.yml", tmp_path / "vendor/outlast")
+    for page in (CHECKOUT / "README.md", *CHECKOUT.glob("docs/**/*.md")):
+        for number, block in enumerate(re.findall(r"```yaml[^\n]*\n(.*?)```", page.read_text(), re.S)):
+            if "runs-on:" in block:
+                (workflows / f"{page.stem}-{number}.yml").write_text(block)
+    assert list(workflows.glob("your-ci-*"))
+    # actionlint checks steps only in a workflow.
+    action = YAML().load(CHECKOUT / "action.yml")
+    as_workflow = {
+        "on": {"workflow_dispatch": {"inputs": action["inputs"]}},
+        "jobs": {"action": {"runs-on": "ubuntu-24.04", "steps": action["runs"]["steps"]}},
+    }
+    YAML().dump(as_workflow, workflows / "action-steps.yml")
+    # The result must not depend on which other linters the machine has.
+    subprocess.run(
+        [prefix / "bin/actionlint", "-shellcheck=", "-pyflakes="], cwd=tmp_path, check=True, timeout=60
+    )
+
+
+@pytest.mark.parametrize("job", [GitHubJob], indirect=True)
+@pytest.mark.parametrize(("artifact", "name"), [("", "build-reports-drill-[0-9a-f]{8}"), ("ours", "ours")])
+def test_the_action_names_its_artifact(job, artifact, name):
+    assert job.run(installs=False, reports="build/reports", artifact=artifact) == 0
+    assert (job.project / "build/reports/verdicts.md").exists()
+    assert re.fullmatch(name, job.context["steps.artifact.outputs.name"])
+
+
+def test_outlasts_python_stays_last_on_the_path_of_a_drills_program(monkeypatch):
+    path = f"/usr/local/bin:/usr/bin:{Path(sys.executable).parent}"
+    monkeypatch.setenv("PATH", path)
+    assert search_path(ProgramSettings(argv=("python", "app.py"))) == path
