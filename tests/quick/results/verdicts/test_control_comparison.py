@@ -23,7 +23,10 @@ def faulted(before, after=None):
 def result(own, control):
     lasting = LastingDeviations(DUE)
     for end in range(RESUMED + WINDOW, len(AGE)):
-        runs = [MeasuredSeconds(0, end, {key: values[:end] * 1.0 for key, values in run.items()}) for run in (own, control)]
+        runs = [
+            MeasuredSeconds(0, end, {key: values[:end] * 1.0 for key, values in run.items()})
+            for run in (own, control)
+        ]
         ages = RunAges(FAULT, RESUMED, end, WINDOW)
         results = lasting.results(PeriodComparison(*runs, ages).deviations, ages)
         if results is not None:
@@ -39,7 +42,7 @@ SOUND = {
     "random arrivals": lambda rng: rng.poisson(5, 200),
     "rare work": lambda rng: rng.poisson(0.15, 200),
     "bursts": bursts,
-    "a job every 13 s": lambda rng: 50 * (AGE % 13 == rng.integers(13)),
+    "a job every 13 s": lambda rng: 50 * (rng.integers(13) == AGE % 13),
     "a cache that fills": lambda rng: rng.poisson(10 * np.exp(-AGE / 8)),
     "waves": lambda rng: 10 + 8 * np.sin(AGE / 4 + rng.uniform(0, 6)),
 }
@@ -122,7 +125,11 @@ def test_output_that_recurs(before, after, expected):
 
 @pytest.mark.parametrize(
     ("errors", "control", "expected"),
-    [(AGE % 12 == 0, 0 * AGE, "different"), (AGE == 35, 0 * AGE, "same"), (AGE % 3 == 0, AGE % 4 == 0, "same")],
+    [
+        (AGE % 12 == 0, 0 * AGE, "different"),
+        (AGE == 35, 0 * AGE, "same"),
+        (AGE % 3 == 0, AGE % 4 == 0, "same"),
+    ],
     ids=["a rare job keeps failing", "one stale connection", "usual errors"],
 )
 def test_server_errors(errors, control, expected):

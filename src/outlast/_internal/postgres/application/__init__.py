@@ -5,5 +5,6 @@ The modules form two pipelines:
     settings ─▶ environment ─▶ worker                      run the program on the clients' host
     sampling ─▶ wal_copy ─▶ commits ─▶ recorded            find its commits, and which of them were lost
 
-``session`` ties the two together. The method is described in docs/concepts/verdicts.md.
+``session`` ties the two together, and ``control`` compares the run with one that has no fault.
+The method is described in docs/concepts/verdicts.md.
 """

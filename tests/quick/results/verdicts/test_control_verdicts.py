@@ -1,0 +1,55 @@
+"""The comparison with a control run, and a program's own errors, decide its verdict and its cause."""
+
+import pytest
+from histories import s
+from program_runs import QUICK, during, program
+
+from outlast._internal.results.checkers.programs.http_downtime import ServiceOutage
+from outlast._internal.results.history.comparison import ComparedMeasure, ControlComparison, MeasureKind
+from outlast._internal.results.history.op import NEVER
+from outlast._internal.results.history.steady_state import ErrorSeries, SocketWait, SteadyState
+
+WRITABLE = tuple(map(s, during((0, 5), (10, 30), every=1)))
+
+
+def checked(orders, **record):
+    history = program(orders, writable_ns=WRITABLE, **record)
+    return ServiceOutage("command", 10, lasting=False).check(history, NEVER)
+
+
+def ending(result, is_confirmed=True):
+    measure = ComparedMeasure(MeasureKind.WRITES, "insert orders", 5, 9, 10, result)
+    return ControlComparison((measure,), s(29), is_confirmed)
+
+
+@pytest.mark.parametrize(
+    ("comparison", "verdict"),
+    [
+        (ending("same"), "pass"),
+        (ending("doubtful"), "unknown"),
+        (ending("different"), "fail"),
+        (ending("different", is_confirmed=False), "unknown"),
+        (ControlComparison(error="there was no control"), "unknown"),
+    ],
+)
+def test_a_program_that_resumed_at_once(comparison, verdict):
+    assert checked(QUICK, comparison=comparison).verdict == verdict
+
+
+@pytest.mark.parametrize(("has_finished", "verdict"), [(True, "pass"), (False, "fail")])
+def test_work_may_end_if_it_ends_in_the_control(has_finished, verdict):
+    comparison = ControlComparison(has_finished=has_finished)
+    assert checked(during((0, 5), (10, 16)), comparison=comparison).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("driver", "rule", "setting"),
+    [("node-postgres", "program-pool-exhausted", False), ("psycopg", "program-waits-for-dead-host", True)],
+)
+def test_a_timeout_is_advised_only_if_it_cannot_have_fired(driver, rule, setting):
+    line = "timeout exceeded when trying to connect"
+    state = SteadyState(s(-60), waits=(SocketWait("app", "n1", 0, s(5), s(30), True),), drivers=(driver,))
+    errors = (ErrorSeries("", line, s(7), s(29), 20, s(29)),)
+    cause = checked(during((0, 5)), steady_state=state, printed_errors=errors).cause
+    assert (cause.rule, "_timeout" in cause.remedy) == (rule, setting)
+    assert line in cause.sentence
