@@ -52,6 +52,7 @@ NOT_RUN = {
     "outlast drill primary-power-off --http": "it needs the reader's project; test_web_service.py tests it",
     "outlast drill primary-power-off --setup": "it needs the reader's project; test_application.py tests it",
     "outlast assess managed --rto": "it needs the reader's project; tests/ci/assess/test_assess_program.py tests it",
+    "outlast assess prod/ --": "it needs the reader's project; tests/nightly/assess tests it",
     "outlast collect": "it needs hosts to read; tests/nightly/deployment/test_collect.py tests it",
     "outlast assess prod --rto": "it needs a collected directory; tests/real/test_fix.py tests it",
     "outlast attach ssh://": "it needs hosts to read; tests/real/test_attach.py tests it",
