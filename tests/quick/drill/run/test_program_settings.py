@@ -41,7 +41,7 @@ def _without_servers(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(session, "OutputWatch", lambda *_: SimpleNamespace(control=None))
     monkeypatch.setattr(session, "known_secrets", lambda _cluster: [])
     monkeypatch.setattr(session, "client_bin_dir", lambda _cluster: None)
-    monkeypatch.setattr(environment, "program_environment", lambda *_, is_lab: {"PATH": ""})
+    monkeypatch.setattr(environment, "program_environment", lambda *_, **_options: {"PATH": ""})
 
 
 def lab_cluster(preset: str) -> SimpleNamespace:

@@ -32,13 +32,14 @@ def errors(since, until, message='prepared statement "claim" does not exist'):
     return ErrorSeries("n1", message, s(since), s(until), until - since + 1, s(until + 3))
 
 
-def run(*seen, orders=QUICK, **record):
+def run(*seen, orders=QUICK, proxy_hosts=(), **record):
     """Return a run with a fault at 5 s, after which the cluster is back at 10 s."""
     state = SteadyState(
         s(-60),
         tuple(found for found in seen if isinstance(found, ProgramPart)),
         tuple(found for found in seen if isinstance(found, SocketWait)),
         connections=8,
+        proxy_hosts=proxy_hosts,
         errors=tuple(found for found in seen if isinstance(found, ErrorSeries)),
     )
     return program(orders, steady_state=state, writable_ns=WRITABLE, **record)
@@ -92,6 +93,10 @@ def test_each_part_must_come_back(name):
     seen, verdict, cause = PARTS[name]
     finding = outage(run(*seen))
     assert (finding.verdict, finding.cause and finding.cause.rule) == (verdict, cause and f"program-{cause}")
+
+
+def test_a_live_proxy_that_took_the_request_is_to_blame_for_the_wait():
+    assert outage(run(wait(5, 30), proxy_hosts=("n2",))).cause.rule == "proxy-keeps-program-waiting"
 
 
 def test_the_downtime_is_that_of_the_last_part():

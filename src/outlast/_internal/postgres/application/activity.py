@@ -12,7 +12,7 @@ from typing import Final
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.secrets import redacted_log
 from outlast._internal.base.units import NS_PER_S
-from outlast._internal.lab.clusters.service_registry import log_files
+from outlast._internal.lab.clusters.service_registry import log_files, process_names
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.supervisor import supervised_task
 from outlast._internal.lab.interfaces.tour import HasVirtualAddresses
@@ -34,6 +34,7 @@ from outlast._internal.results.history.steady_state import (
     SteadyState,
 )
 
+_PROXIES: Final = frozenset({"haproxy", "pgbouncer", "pgpool"})
 _START_UP_NS: Final = 2 * NS_PER_S
 _RECORDED_WAIT_NS: Final = 2 * NS_PER_S
 _RECENT_NS: Final = 120 * NS_PER_S
@@ -159,6 +160,7 @@ class ActivityWatch:
         rhythms = self._rhythms(fault_ns)
         waits = [*self._waits, *self._open_waits.values()]
         before = [count for at_ns, count in self._connections if at_ns < fault_ns]
+        hosts = [member.name for member in self._cluster.spec.members()]
         return SteadyState(
             self.since_ns,
             tuple(part for part, _ in rhythms if part.kind is not PartKind.WRITES),
@@ -166,6 +168,7 @@ class ActivityWatch:
             before[-1] if before else 0,
             tuple(sorted(self._drivers)),
             tuple(self._new_errors(fault_ns, rhythms)),
+            tuple(host for host in hosts if _PROXIES.intersection(process_names(self._cluster, host))),
         )
 
     def _rhythms(self, fault_ns: int, from_ns: int = 0) -> list[tuple[ProgramPart, Rhythm]]:

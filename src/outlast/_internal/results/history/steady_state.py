@@ -88,6 +88,7 @@ class SteadyState:
         since_ns: When the program had finished its start-up and begun its regular work.
         connections: How many long-lived connections the program had before the first fault.
         drivers: The drivers and pools that the program's processes were seen to use.
+        proxy_hosts: The hosts that run a proxy or a pooler.
     """
 
     since_ns: int
@@ -96,3 +97,4 @@ class SteadyState:
     connections: int = 0
     drivers: tuple[str, ...] = ()
     errors: tuple[ErrorSeries, ...] = ()
+    proxy_hosts: tuple[str, ...] = ()

@@ -77,7 +77,7 @@ def downtime_cause(
         back_ns: When the cluster accepted writes again.
         ended: Whether the program's downtime ended before the run did.
     """
-    if _are_held_by_proxy(history, waits):
+    if _are_held_by_proxy(history, record, waits):
         sentence = (
             f"The fault left {described_waits(record, waits)}. The proxy there stayed up, "
             "but did not close its sessions with the dead server."
@@ -96,10 +96,11 @@ def downtime_cause(
     return quoting(_observed_cause(history, record, parts, waits, back_ns=back_ns, ended=ended), printed)
 
 
-def _are_held_by_proxy(history: History, waits: Sequence[SocketWait]) -> bool:
-    """Return whether a host lost power, and the program waits only for other hosts, which took its requests."""
+def _are_held_by_proxy(history: History, record: ProgramRecord, waits: Sequence[SocketWait]) -> bool:
+    """Return whether a host lost power, and the program waits only for live proxies, which took its requests."""
     dead = {host for fault in history.faults if fault.fault == "host_power_off" for host in fault.targets}
-    return bool(dead and waits) and not any(wait.is_unanswered or wait.host in dead for wait in waits)
+    live = set(record.steady_state.proxy_hosts if record.steady_state else ()) - dead
+    return bool(dead and waits) and all(wait.host in live and not wait.is_unanswered for wait in waits)
 
 
 def printed_error(record: ProgramRecord, back_ns: int) -> str:
