@@ -71,6 +71,11 @@ def test_a_steady_rate(after, expected):
     assert result({WRITES: faulted(STEADY, after)}, {WRITES: STEADY}) == expected
 
 
+def test_a_periodic_job_that_now_runs_twice():
+    job = AGE % 5 == 0
+    assert result({WRITES: faulted(job, 2 * job)}, {WRITES: job}) == "different"
+
+
 def test_work_that_also_ends_in_the_control_is_no_failure():
     assert result({WRITES: faulted(STEADY, 0)}, {WRITES: STEADY * (AGE < 26)}) == "same"
 
@@ -134,3 +139,14 @@ def test_output_that_recurs(before, after, expected):
 )
 def test_server_errors(errors, control, expected):
     assert result({(Kind.ERRORS, "x"): faulted(control, errors)}, {(Kind.ERRORS, "x"): control}) == expected
+
+
+def test_an_error_beside_a_usual_line_is_not_taken_for_its_longer_form():
+    usual, error = (Kind.OUTPUT, "sending mail"), (Kind.OUTPUT, "sending mail failed")
+    assert result({usual: faulted(STEADY), error: faulted(0, STEADY)}, {usual: STEADY}) == "different"
+
+
+def test_half_of_a_random_load_is_seldom_missed():
+    rng = np.random.default_rng(1)
+    runs = [(faulted(rng.poisson(5, 200), rng.poisson(2.5, 200)), rng.poisson(5, 200)) for _ in range(20)]
+    assert [result({WRITES: own}, {WRITES: control}) for own, control in runs].count("different") >= 18

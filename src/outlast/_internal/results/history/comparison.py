@@ -8,7 +8,7 @@ from typing import Final, Literal
 
 from outlast._internal.base.units import NS_PER_S
 
-Likeness = Literal["same", "doubtful", "different"]
+Likeness = Literal["different", "doubtful", "same"]
 
 
 class MeasureKind(StrEnum):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Final
+from typing import Final, get_args
 
 import numpy as np
 
@@ -67,7 +67,7 @@ class PeriodComparison:
         pair = self._pairs[kind, name]
         if kind is MeasureKind.WRITES:
             found = filter(None, [pair.stopped(), pair.slower(), pair.faster()])
-            return max(found, key=lambda deviation: deviation.result == "different", default=None)
+            return min(found, key=lambda deviation: get_args(Likeness).index(deviation.result), default=None)
         if kind is MeasureKind.QUERIES:
             return self._lost_work(name)
         if kind is MeasureKind.OUTPUT:
@@ -96,6 +96,11 @@ class PeriodComparison:
         return None if 2 * gained > own.usual_range[0] - own.recent.mean() else deviation
 
     def _of_line(self, line: str, pair: MeasurePair) -> Deviation | None:
+        # A line of statistics may gain a field, such as the number of errors so far.
+        for shorter in self._output.shorter_forms(line):
+            usual = self._pairs[MeasureKind.OUTPUT, shorter]
+            if usual.recent.mean() + pair.recent.mean() / 2 <= usual.usual_range[1]:
+                return None
         if least_seconds := self._output.suspicious_after(line):
             return pair.recurs(least_seconds)
         # A line that has gone may have been reworded, or may have said that there was nothing to do.

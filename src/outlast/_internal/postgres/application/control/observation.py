@@ -56,10 +56,12 @@ class LastingDeviations:
 
     def __init__(self, due: int) -> None:
         self._due = due
+        self._first = 0
         self._since: dict[Measure, int] = {}
 
     def results(self, deviations: dict[Measure, Deviation], ages: RunAges) -> dict[Measure, Likeness] | None:
         """Return the final result of each deviation, or None to observe for longer."""
+        self._first = self._first or ages.end
         self._since = {measure: self._since.get(measure, ages.end) for measure in deviations}
         for (kind, name), deviation in deviations.items():
             least_s = _CONFIRM_S if kind in _WITHOUT_ECHO else max(ages.least_window, ages.outage)
@@ -68,7 +70,10 @@ class LastingDeviations:
             ):
                 return {measure: other.result for measure, other in deviations.items()}
         last = max(self._due, ages.resumed + ages.outage) + 4 * ages.least_window
-        return None if deviations and ages.end < last else dict.fromkeys(deviations, "doubtful")
+        doubts = [measure for measure, deviation in deviations.items() if deviation.result != "same"]
+        # Among many measures, some slight departure is always beginning. Only one that was there all along counts.
+        is_open = doubts or self._first in self._since.values()
+        return None if is_open and ages.end < last else dict.fromkeys(doubts, "doubtful")
 
 
 class ControlObservation:

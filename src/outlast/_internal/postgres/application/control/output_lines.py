@@ -79,14 +79,16 @@ class UsualOutput:
     def knows(self, line: str) -> bool:
         return line in self._lines
 
+    def shorter_forms(self, line: str) -> Iterator[str]:
+        """Yield the usual lines to which a new line only adds words."""
+        words = line.split()
+        for usual in () if self.knows(line) else self._recurring:
+            if len(usual) > 1 and usual[0] == words[0] and set(usual) <= set(words):
+                yield " ".join(usual)
+
     def suspicious_after(self, line: str) -> int | None:
         """Return in how many seconds a line must appear to raise a doubt, or None if it never does."""
         words = line.split()
-        # A line of statistics may gain a field, such as the number of errors so far.
-        if not self.knows(line) and any(
-            len(usual) > 1 and usual[0] == words[0] and set(usual) <= set(words) for usual in self._recurring
-        ):
-            return None
         if troubles := " ".join(_TROUBLE.findall(line)).split():
             return REGULAR_SECONDS if self._words.issuperset(troubles) else 1
         return None if self._words.issuperset(words) else REGULAR_SECONDS + 1

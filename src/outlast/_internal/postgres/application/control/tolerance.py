@@ -23,7 +23,10 @@ _FAR_MORE: Final = 3
 
 
 class Deviation(NamedTuple):
-    """The result of a test, with the age at which the measure last departed from the control."""
+    """The result of a test, with the age at which the measure last departed from the control.
+
+    The result ``same`` marks a departure that chance explains, but that a longer look may confirm.
+    """
 
     result: Likeness
     until: int
@@ -66,6 +69,12 @@ def _means(values: Values, length: int) -> Values:
     return np.convolve(values, np.ones(length), "valid") / length
 
 
+def _standard_error(values: Values, window: int) -> float:
+    """Estimate the standard error of a window's mean, by batch means. The batch that best fits any cycle is used."""
+    batches = range(max(1, window // 4), window // 2 + 1)
+    return min(float(_means(values, size).std()) * math.sqrt(size / window) for size in batches)
+
+
 def _floors(values: Values) -> list[float]:
     return [float(third.min()) for third in np.array_split(values, 3)]
 
@@ -103,10 +112,7 @@ class MeasurePair:
 
     @cached_property
     def _error(self) -> float:
-        """The standard error of a window's mean, by batch means. The batch that best fits any cycle is used."""
-        window = self._ages.window
-        batches = range(max(1, window // 4), window // 2 + 1)
-        return min(float(_means(self.period, size).std()) * math.sqrt(size / window) for size in batches)
+        return _standard_error(self.period, self._ages.window)
 
     def stopped(self) -> Deviation | None:
         """Test for a silence far longer than any without a fault."""
@@ -136,14 +142,19 @@ class MeasurePair:
     def _beyond(self, bound: float, sign: int, doubtful: float, certain: float) -> Deviation | None:
         # One event more or less is only a matter of where the window begins.
         excess = sign * (float(self.recent.mean()) - bound) - 1 / len(self.recent)
-        if excess <= max(2 * self._error, doubtful * bound):
+        if excess <= max(self._error / 2, doubtful * bound):
             return None
         # The departure ends where its cumulative sum peaks.
         lasted = int(np.cumsum(sign * (self.recent - bound) - excess / 2).argmax()) + 1
-        is_certain = excess > max(3.5 * self._error, certain * bound)
-        return Deviation(
-            "different" if is_certain else "doubtful", self._ages.end - len(self.recent) + lasted
-        )
+        until = self._ages.end - len(self.recent) + lasted
+        # The control may just have missed the rare bursts that this run has had.
+        error = max(self._error, _standard_error(self.recent, self._ages.window))
+        # A few bursts say little about their variation, so sparse work needs a longer period.
+        is_sparse = 0 < 2 * np.count_nonzero(self.period) < len(self.period)
+        is_long_enough = not is_sparse or self._ages.window >= 2 * self._ages.least_window
+        if is_long_enough and excess > max(3.5 * error, certain * bound):
+            return Deviation("different", until)
+        return Deviation("doubtful" if excess > 2 * error else "same", until)
 
     def recurs(self, least_seconds: int = 1) -> Deviation | None:
         """Test for something that keeps happening, although it is absent or far rarer without a fault."""
