@@ -135,9 +135,9 @@ class MeasurePair:
         _, high = self.usual_range
         since_fault, control = self._own[self._ages.fault :], self._control[self._ages.fault :]
         is_new = not high and np.count_nonzero(self.recent) >= REGULAR_SECONDS
-        if not (high or is_new) or since_fault.mean() <= 1.1 * max(high, control.sum() / len(since_fault)):
-            return None
-        return self._beyond(high, 1, _DOUBTFUL_RISE, _CERTAIN_RISE)
+        deviation = self._beyond(high, 1, _DOUBTFUL_RISE, _CERTAIN_RISE) if high or is_new else None
+        may_be_backlog = since_fault.mean() <= 1.1 * max(high, control.sum() / len(since_fault))
+        return deviation._replace(result="same") if deviation and may_be_backlog else deviation
 
     def _beyond(self, bound: float, sign: int, doubtful: float, certain: float) -> Deviation | None:
         # One event more or less is only a matter of where the window begins.
