@@ -43,3 +43,9 @@ def test_a_sound_program_is_like_its_control(file):
 def test_with_one_job_the_control_runs_first():
     (finding,) = assess("broken_exports.py", "--only=switchover", "--jobs=1")["findings"]
     assert "rows of export_jobs with done = f" in finding["cause"]
+
+
+def test_an_invariant_that_never_holds_is_not_blamed_on_the_failure():
+    invariant = "--set=workload.command.invariants.never=SELECT false"
+    (finding,) = assess("sound_signups.py", "--only=long-outage", invariant)["findings"]
+    assert "a run without any fault gives the same result" in finding["cause"]

@@ -33,6 +33,11 @@ _KINDS: Final = {
 _PROGRAM_RULES: Final = "program-"
 """The name prefix of the root-cause rules that blame the user's program."""
 _ASSESS_CLUSTER: Final = "To look for a fix, assess the cluster without a program."
+_BROKEN_ANYWAY: Final = {
+    "rule": "program-sql-check",
+    "sentence": "The failure is not the cause: a run without any fault gives the same result.",
+    "remedy": "Correct the invariant or the program. Invariants are checked some time after the program has stopped.",
+}
 _OF_THE_EXPERIMENT: Final = ("experiment", "supervision", "fault_effects", "as_planned")
 _OF_THE_CLUSTER: Final = ("recovery", "rejoin", "still_works", "replicas_equal")
 
@@ -108,6 +113,21 @@ def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcom
         unchecked=_unchecked(report),
         cluster_problems=tuple(check["summary"].partition("\n")[0] for check in of_cluster),
     )
+
+
+def broken_invariants(end: RunEnd) -> list[str]:
+    return list((end.document.get("program") or {}).get("broken_invariants", ()))
+
+
+def beside_unfaulted(end: RunEnd, unfaulted: RunEnd) -> RunEnd:
+    """Clear the fault of the blame for a run's broken invariants, if a run without a fault breaks them all too."""
+    if not set(broken_invariants(end)) <= set(broken_invariants(unfaulted)):
+        return end
+    checks = [
+        {**check, "cause": _BROKEN_ANYWAY} if _cause(check).get("rule") == "program-sql-check" else check
+        for check in end.document["checks"]
+    ]
+    return replace(end, document={**end.document, "checks": checks})
 
 
 def _unchecked(report: Document) -> tuple[str, ...]:

@@ -12,6 +12,7 @@ from typing import Final
 from outlast._internal.assess.lab_place import LabPlace, on_free_ports
 from outlast._internal.assess.local_labs import LocalLabs
 from outlast._internal.assess.place import PlacedRun
+from outlast._internal.assess.program import beside_unfaulted, broken_invariants
 from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.config.writing import written_drill
 from outlast._internal.base.private_files import write_private
@@ -23,6 +24,7 @@ _BESIDE_S: Final = 6 * 3600.0
 """The duration of a control that runs beside the other runs. It is stopped after the last of them."""
 _ALONE_S: Final = 100.0
 """The duration of a control that has to run before them."""
+_INVARIANTS_S: Final = 20.0
 
 
 class ProgramLabs(LabPlace):
@@ -38,6 +40,7 @@ class ProgramLabs(LabPlace):
         super().__init__()
         self._program = program
         self._control: asyncio.Task[RunEnd] | None = None
+        self._checked: asyncio.Task[RunEnd] | None = None
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
         return [failure.mode for failure in self._program.failures]
@@ -65,31 +68,35 @@ class ProgramLabs(LabPlace):
     async def run(self, run: PlacedRun) -> RunEnd:
         has_failed = self._control is not None and self._control.done() and self._has_control_beside
         if self._control is None or has_failed:
-            self._control = asyncio.create_task(self._run_control(run))
+            duration_s = _BESIDE_S if self._has_control_beside else _ALONE_S
+            self._control = self._without_fault("control", run, duration_s, self._control_option)
         if not self._has_control_beside:
             await asyncio.shield(self._control)
-        return await self.executor.run([*self._arguments(run), *self._control_option])
+        end = await self.executor.run([*self._arguments(run), *self._control_option])
+        if not broken_invariants(end):
+            return end
+        # The invariants are checked only at the end of a run, which the control does not reach in time.
+        self._checked = self._checked or self._without_fault("control-of-invariants", run, _INVARIANTS_S, [])
+        return beside_unfaulted(end, await asyncio.shield(self._checked))
 
-    async def _run_control(self, like: PlacedRun) -> RunEnd:
-        usual = self._program.failures[0]
+    def _without_fault(
+        self, name: str, like: PlacedRun, duration_s: float, options: list[str]
+    ) -> asyncio.Task[RunEnd]:
+        usual, title = self._program.failures[0], "The program runs without a fault"
         drill = replace(
-            usual.mode.drill,
-            name="control",
-            title="The program runs without a fault",
-            timeline=(),
-            until="duration",
-            duration_s=_BESIDE_S if self._has_control_beside else _ALONE_S,
+            usual.mode.drill, name=name, title=title, timeline=(), until="duration", duration_s=duration_s
         )
-        file = self.store / "drills" / "00-control.yaml"
+        file = self.store / "drills" / f"00-{name}.yaml"
         write_private(file, written_drill(drill, on_free_ports(usual.spec)))
-        return await self.executor.run(
-            [*self._arguments(replace(like, file=str(file))), *self._control_option]
+        return asyncio.create_task(
+            self.executor.run([*self._arguments(replace(like, file=str(file))), *options])
         )
 
     async def leave(self) -> None:
-        if self._control:
-            self._control.cancel()
-            await asyncio.gather(self._control, return_exceptions=True)
+        tasks = [task for task in (self._control, self._checked) if task]
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
         await super().leave()
 
 

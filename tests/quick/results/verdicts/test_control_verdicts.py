@@ -4,7 +4,9 @@ import pytest
 from histories import s
 from program_runs import QUICK, during, program
 
+from outlast._internal.base.units import NS_PER_S
 from outlast._internal.results.checkers.programs.http_downtime import ServiceOutage
+from outlast._internal.results.checkers.programs.steady_state import Rhythm, beside_control
 from outlast._internal.results.history.comparison import ComparedMeasure, ControlComparison, MeasureKind
 from outlast._internal.results.history.op import NEVER
 from outlast._internal.results.history.steady_state import ErrorSeries, SocketWait, SteadyState
@@ -53,3 +55,11 @@ def test_a_timeout_is_advised_only_if_it_cannot_have_fired(driver, rule, setting
     cause = checked(during((0, 5)), steady_state=state, printed_errors=errors).cause
     assert (cause.rule, "_timeout" in cause.remedy) == (rule, setting)
     assert line in cause.sentence
+
+
+@pytest.mark.parametrize(
+    ("control_s", "slack_s"), [(30, 30), (40, 90), (70, None)], ids=["periodic", "random", "ends there too"]
+)
+def test_a_job_that_ran_after_30_s_may_pause_as_in_the_control(control_s, slack_s):
+    rhythm = beside_control(Rhythm(30 * NS_PER_S, 30 * NS_PER_S, True), control_s * NS_PER_S)
+    assert (rhythm and rhythm.slack_ns / NS_PER_S) == slack_s

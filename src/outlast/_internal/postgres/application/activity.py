@@ -163,7 +163,11 @@ class ActivityWatch:
         hosts = [member.name for member in self._cluster.spec.members()]
         return SteadyState(
             self.since_ns,
-            tuple(part for part, _ in rhythms if part.kind is not PartKind.WRITES),
+            tuple(
+                replace(part, slack_ns=rhythm.slack_ns)
+                for part, rhythm in rhythms
+                if part.kind is not PartKind.WRITES
+            ),
             tuple(wait for wait in waits if wait.until_ns - wait.since_ns >= _RECORDED_WAIT_NS),
             before[-1] if before else 0,
             tuple(sorted(self._drivers)),
@@ -176,7 +180,7 @@ class ActivityWatch:
         rhythms = [(part, rhythm) for part in parts if (rhythm := rhythm_of(part, self.since_ns, fault_ns))]
         if self.control is None:
             return rhythms
-        return [(part, rhythm) for part, rhythm in rhythms if self.control.is_regular(part, rhythm.pause_ns)]
+        return [(part, kept) for part, rhythm in rhythms if (kept := self.control.corrected(part, rhythm))]
 
     def _new_errors(
         self, fault_ns: int, rhythms: Sequence[tuple[ProgramPart, Rhythm]]

@@ -118,7 +118,7 @@ class ProgramCatalog:
 
     def _long_outage(self) -> ProgramFailure:
         if self._endpoint:
-            steps = [step("stop_all_start_all", "all", self._long_s)]
+            steps = [step("process_kill", "all", self._long_s)]  # a busy pool can hold up a clean shutdown
         else:
             # A real manager may need an operator after a full stop, which says nothing about the program. A partition
             # alone would not do, because a session without timeouts outlasts it and never has to reconnect.

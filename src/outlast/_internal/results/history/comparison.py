@@ -6,8 +6,6 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Final, Literal
 
-from outlast._internal.base.units import NS_PER_S
-
 Likeness = Literal["different", "doubtful", "same"]
 
 
@@ -61,11 +59,6 @@ _TITLES: Final = {
     MeasureKind.OUTPUT: 'output lines like "{}"',
 }
 _PREPOSITIONS: Final = {"insert": "inserts into", "update": "updates of", "delete": "deletes from"}
-
-
-def keeps_rhythm(pause_ns: int, control_pause_ns: int) -> bool:
-    """Return whether the control goes on with an activity about as often as a run did before its fault."""
-    return control_pause_ns <= 2 * pause_ns + 6 * NS_PER_S
 
 
 def described_writes(name: str) -> str:

@@ -30,12 +30,14 @@ class ProgramPart:
         times_ns: When the activity was seen. Some kinds of activity, such as processes, are observed by counting
             them. For those, only the samples in which the activity counts as undiminished are included.
         count: For an activity that is observed by counting, the count before the fault. Otherwise 0.
+        slack_ns: How long the run allowed it to pause, which a control run can have lengthened.
     """
 
     kind: PartKind
     name: str
     times_ns: tuple[int, ...]
     count: int = 0
+    slack_ns: int = 0
 
 
 @dataclass(frozen=True, slots=True)

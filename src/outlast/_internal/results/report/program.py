@@ -45,6 +45,7 @@ class ProgramReport(Documented):
     has_unchecked_lock: bool = False
     compared: tuple[ComparedMeasure, ...] = ()
     not_compared: tuple[str, ...] = ()
+    broken_invariants: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, history: History, checks: Sequence[CheckResult], store: Path) -> ProgramReport | None:
@@ -74,6 +75,9 @@ class ProgramReport(Documented):
             any(map(_has_unchecked_lock, history.programs)),
             tuple(measure for comparison in comparisons for measure in comparison.measures),
             tuple(text for comparison in comparisons for text in comparison.unobserved),
+            tuple(
+                rule.name for record in history.programs for rule in record.invariants if rule.holds is False
+            ),
         )
 
     @property

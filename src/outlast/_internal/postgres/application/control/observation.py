@@ -16,11 +16,11 @@ from outlast._internal.postgres.application.control.measures import PeriodCompar
 from outlast._internal.postgres.application.control.responses import ResponseLog
 from outlast._internal.postgres.application.control.tolerance import Deviation, RunAges, longest_pause
 from outlast._internal.postgres.application.control.trace import ActivityTrace, Measure, MeasuredSeconds
+from outlast._internal.results.checkers.programs.steady_state import Rhythm, beside_control
 from outlast._internal.results.history.comparison import (
     ControlComparison,
     Likeness,
     MeasureKind,
-    keeps_rhythm,
 )
 from outlast._internal.results.history.op import Ops
 from outlast._internal.results.history.steady_state import PartKind, ProgramPart
@@ -103,12 +103,12 @@ class ControlObservation:
             self._control, self._written_s = control, self._file.stat().st_mtime
             self.has_finished = self._has_finished()
 
-    def is_regular(self, part: ProgramPart, pause_ns: int) -> bool:
-        """Return whether an activity with pauses of up to ``pause_ns`` before the fault goes on so in the control."""
+    def corrected(self, part: ProgramPart, rhythm: Rhythm) -> Rhythm | None:
+        """Return an activity's rhythm in the light of the control, or None if it need not come back."""
         if part.kind in _ESTIMATED:
-            return False
+            return None
         name = "" if part.kind in _OF_THE_PROGRAM else part.name
-        return keeps_rhythm(pause_ns, self._pause_ns(MeasureKind(part.kind), name, part.count))
+        return beside_control(rhythm, self._pause_ns(MeasureKind(part.kind), name, part.count))
 
     def _pause_ns(self, kind: MeasureKind, name: str, least: int = 0) -> int:
         age = (now_ns() - self.since_ns) // NS_PER_S

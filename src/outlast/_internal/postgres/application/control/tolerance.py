@@ -140,13 +140,13 @@ class MeasurePair:
         return deviation._replace(result="same") if deviation and may_be_backlog else deviation
 
     def _beyond(self, bound: float, sign: int, doubtful: float, certain: float) -> Deviation | None:
-        # One event more or less is only a matter of where the window begins.
-        excess = sign * (float(self.recent.mean()) - bound) - 1 / len(self.recent)
+        excess = sign * (float(self.recent.mean()) - bound)
         if excess <= max(self._error / 2, doubtful * bound):
             return None
         # The departure ends where its cumulative sum peaks.
         lasted = int(np.cumsum(sign * (self.recent - bound) - excess / 2).argmax()) + 1
         until = self._ages.end - len(self.recent) + lasted
+        excess -= 1 / len(self.recent)  # one event more or less is only a matter of where the window begins
         # The control may just have missed the rare bursts that this run has had.
         error = max(self._error, _standard_error(self.recent, self._ages.window))
         # A few bursts say little about their variation, so sparse work needs a longer period.
@@ -154,7 +154,7 @@ class MeasurePair:
         is_long_enough = not is_sparse or self._ages.window >= 2 * self._ages.least_window
         if is_long_enough and excess > max(3.5 * error, certain * bound):
             return Deviation("different", until)
-        return Deviation("doubtful" if excess > 2 * error else "same", until)
+        return Deviation("doubtful" if excess > max(2 * error, doubtful * bound) else "same", until)
 
     def recurs(self, least_seconds: int = 1) -> Deviation | None:
         """Test for something that keeps happening, although it is absent or far rarer without a fault."""

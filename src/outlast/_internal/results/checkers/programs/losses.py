@@ -36,8 +36,7 @@ _SKIPS_STANDBY: Final = Cause(
 _FAILED_QUERY: Final = Cause(
     "program-sql-check",
     "The data that remained after the run does not pass the drill's own queries.",
-    remedy="Run the drill with --keep, and inspect the data with `outlast psql`. A retry after a commit whose "
-    "reply was lost stores a row twice, unless a unique key prevents it.",
+    remedy="Run the drill with --keep, and inspect the data with `outlast psql`.",
 )
 
 

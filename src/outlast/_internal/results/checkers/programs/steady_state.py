@@ -18,7 +18,6 @@ import numpy as np
 
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.results.checkers.durability.writes import durable_acks_of
-from outlast._internal.results.history.comparison import keeps_rhythm
 from outlast._internal.results.history.history import FaultRecord, History
 from outlast._internal.results.history.programs import ProgramRecord, commit_function
 from outlast._internal.results.history.steady_state import ErrorSeries, PartKind, ProgramPart, SocketWait
@@ -86,6 +85,7 @@ def rhythm_of(part: ProgramPart, since_ns: int, fault_ns: int) -> Rhythm | None:
     slack_ns = pause_ns if part.count or len(before) >= _DENSE_EVENTS else 2 * pause_ns
     if part.kind is PartKind.READS:
         slack_ns += _STATISTICS_DELAY_NS
+    slack_ns = max(slack_ns, part.slack_ns)
     if part.kind in _OF_A_PROCESS:
         return Rhythm(pause_ns, slack_ns, before[-1] - before[0] >= _STEADY_LOAD_NS)
     seconds = len({(at_ns - before[0] + NS_PER_S // 10) // NS_PER_S for at_ns in before})
@@ -93,6 +93,19 @@ def rhythm_of(part: ProgramPart, since_ns: int, fault_ns: int) -> Rhythm | None:
     # later absence is therefore not certain to be a failure.
     is_overdue = fault_ns - before[-1] > pause_ns + NS_PER_S // 2
     return Rhythm(pause_ns, slack_ns, bool(part.count) or (seconds >= _CERTAIN_SECONDS and not is_overdue))
+
+
+def beside_control(rhythm: Rhythm | None, control_pause_ns: int) -> Rhythm | None:
+    """Correct a rhythm by the same activity's longest pause in a control run, which is 0 if it is unknown.
+
+    Return None if the activity ends or slows down without a fault too. If the two pauses merely differ, its interval is
+    random, and the next one may be much longer than both.
+    """
+    if rhythm is None or control_pause_ns > 2 * (rhythm.pause_ns + MARGIN_NS):
+        return None
+    if not control_pause_ns or abs(control_pause_ns - rhythm.pause_ns) <= 2 * NS_PER_S:
+        return rhythm
+    return rhythm._replace(slack_ns=rhythm.slack_ns + 3 * max(control_pause_ns, rhythm.pause_ns) // 2)
 
 
 def _steady_parts(history: History, record: ProgramRecord) -> list[tuple[ProgramPart, Rhythm]]:
@@ -104,12 +117,11 @@ def _steady_parts(history: History, record: ProgramRecord) -> list[tuple[Program
     since_ns = state.since_ns if state else fault_ns - _OLDER_RUNS_NS
     parts = [*(state.parts if state else ()), *_writes(history, record)]
     parts.sort(key=lambda part: list(PartKind).index(part.kind))
-    rhythms = [(part, rhythm) for part in parts if (rhythm := rhythm_of(part, since_ns, fault_ns))]
     pauses_ns = record.comparison.write_pauses_ns if record.comparison else {}
     return [
         (part, rhythm)
-        for part, rhythm in rhythms
-        if keeps_rhythm(rhythm.pause_ns, pauses_ns.get(part.name, 0))
+        for part in parts
+        if (rhythm := beside_control(rhythm_of(part, since_ns, fault_ns), pauses_ns.get(part.name, 0)))
     ]
 
 
