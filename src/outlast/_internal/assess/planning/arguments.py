@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from outlast._internal.base.lab_differences import ACCEPT_ON, ACCEPT_OPTION
 from outlast._internal.base.secrets import redacted_command
@@ -114,6 +114,9 @@ class AssessArguments:
         )
         program = ["--", *self.program] if self.program else []
         return redacted_command([*self.base_command(), *options, *program])
+
+    def replay_only(self, failure: str) -> str:
+        return replace(self.typed or self, only=(failure,), accept=()).replay()
 
 
 def _duration(seconds: float | None) -> str:

@@ -84,7 +84,7 @@ class Planner:
         place: LabPlace
         if arguments.program:
             subject, review, program = await read_program(arguments, self._listener, self._objectives.rto_s)
-            place = ProgramLabs(program)
+            place = ProgramLabs(program, arguments.replay_only)
             request = replace(self._request(subject, place), review=review, program=program)
         else:
             subject, review = await read_cluster(arguments, self._listener)

@@ -41,7 +41,7 @@ def comparison_rows(assessment: Assessment, *, verbose: bool = False) -> list[Co
         kind = group[0].kind
         shown[kind] += 1
         if verbose or shown[kind] <= _ROWS_OF_A_KIND.get(kind, _ROWS_OF_OTHER_KINDS):
-            rows.append(_row(group))
+            rows.append(_row(group, assessment))
         else:
             hidden[group[0].result] += 1
     return rows + [
@@ -59,14 +59,16 @@ def _rank(group: list[ComparedMeasure]) -> tuple[str, int, float]:
     return group[0].result, list(MeasureKind).index(group[0].kind), -group[0].control_high
 
 
-def _row(group: list[ComparedMeasure]) -> ComparisonRow:
+def _row(group: list[ComparedMeasure], assessment: Assessment) -> ComparisonRow:
     first, values = group[0], [measure.value for measure in group]
     low, high = min(measure.control_low for measure in group), max(measure.control_high for measure in group)
+    name = next(failure.name for failure in assessment.tested if first in failure.compared)
+    runs = count(len(group), "run") if group[1:] else name
     return ComparisonRow(
         textwrap.shorten(first.title, _TITLE_CHARS, placeholder="…"),
         described_range(low, high, first.kind.unit),
         described_range(min(values), max(values), first.kind.unit),
-        PASSED if first.result == "same" else f"{first.result} in {count(len(group), 'run')}",
+        PASSED if first.result == "same" else f"{first.result} in {runs}",
     )
 
 

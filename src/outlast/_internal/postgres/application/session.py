@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 import math
 import re
@@ -60,6 +61,7 @@ from outlast._internal.results.history.reading import read_recent, recordings
 _SETUP_TIMEOUT_S: Final = 1800.0
 _START_TIMEOUT_S: Final = 60.0
 _CATCH_UP_S: Final = 120.0
+_OWN_WORKERS_S: Final = 30.0
 _POLL_S: Final = 0.1
 _QUOTED_LINES: Final = 12
 _NO_EXTENSION: Final = re.compile(r'extension "([\w-]+)" is not available|/([\w-]+)\.control"')
@@ -301,17 +303,30 @@ class ProgramSession:
             await self._control.observe(fault_ns, due_ns, has_resumed=has_resumed)
 
     async def drain(self) -> None:
-        """If the program has other processes and SQL checks, stop its main process and let the others catch up."""
+        """If there are SQL checks, stop the load and let the program's workers catch up.
+
+        The requests stop first, because the main process may have workers of its own. That process stops next, because
+        it may make load of its own.
+        """
         settings = self._settings
-        if settings.processes and settings.queries and (primary := (await self._cluster.view()).primary):
+        if not (settings.queries and (primary := (await self._cluster.view()).primary)):
+            return
+        if settings.http:
             self._drain_file.touch()
-            self._is_drained = await sql_checks.wait_until_drained(
-                self._cluster,
-                primary,
-                settings,
-                lambda: self._acked_ids(self._recent_ops()),
-                max((slack for _, slack in self._activity.last_seen()), default=0) if self._activity else 0,
-            )
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._drained(primary), _OWN_WORKERS_S)
+        if settings.processes:
+            self._drain_file.write_text("stop the main process")
+            self._is_drained = await self._drained(primary)
+
+    async def _drained(self, primary: str) -> bool:
+        return await sql_checks.wait_until_drained(
+            self._cluster,
+            primary,
+            self._settings,
+            lambda: self._acked_ids(self._recent_ops()),
+            max((slack for _, slack in self._activity.last_seen()), default=0) if self._activity else 0,
+        )
 
     def _work_ns(self) -> list[list[int]]:
         return [times for times in list(self._watch.work_ns.values()) if times] if self._watch else []

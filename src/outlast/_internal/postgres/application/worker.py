@@ -42,8 +42,8 @@ SAMPLES_SUFFIX: Final = ".samples"
 RESPONSES_SUFFIX: Final = ".responses"
 """The suffixes of three files beside the worker's configuration.
 
-The drain file tells the worker to stop the main process and keep the others running. The worker writes its periodic
-samples of the application's processes to the samples file, and the traits of its HTTP responses to the third.
+The drain file tells the worker to stop the requests, and also the main process once the file has any content. The
+worker writes its samples of the application's processes to the second, and the traits of its responses to the third.
 """
 
 
@@ -187,6 +187,8 @@ def _run(config: WorkerConfig, file: Path, application: Application, env: dict[s
             with _sending_requests(config, file, application, env):
                 while not stopped.is_set() and not drain.exists():
                     time.sleep(POLL_S)
+            while not stopped.is_set() and not drain.stat().st_size:
+                time.sleep(POLL_S)
             workers[0].stop()
             while not stopped.is_set():
                 time.sleep(POLL_S)

@@ -76,6 +76,8 @@ class PeriodComparison:
             return pair.piles_up() or pair.stopped()
         if kind in _PILES:
             return None if UNKNOWN in pair.period else pair.piles_up()
+        if kind is MeasureKind.RESPONSES:  # a busy Outlast skips some requests itself
+            return pair.slower() if 2 * pair.recent.mean() < pair.usual_range[0] else None
         if kind in _COMPLAINTS:
             return pair.recurs()
         return pair.stopped() if kind in _MUST_GO_ON else None

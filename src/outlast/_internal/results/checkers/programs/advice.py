@@ -70,7 +70,8 @@ GENERAL: Final = {
     ),
     "program-unlike-control": (
         "Look for what the error left behind: a thread that ended or was started twice, a connection that was not "
-        "replaced, a session setting that was not repeated, or a fallback or a backoff that is never reset."
+        "replaced, a session setting that was not repeated, a fallback or a backoff that is never reset, or a backlog "
+        "whose jobs are queued again and again."
     ),
     "program-slow-to-recover": (
         "Look for a long pause between attempts to reconnect, a long timeout, or a cached DNS answer, "

@@ -43,10 +43,10 @@ def with_comparison(finding: Finding, history: History, record: ProgramRecord) -
 
 
 def _listed(measures: list[ComparedMeasure]) -> str:
-    """Describe the first measure of each kind."""
-    texts: dict[MeasureKind, str] = {}
+    """Describe the first measure of each kind that is higher, and the first that is lower."""
+    texts: dict[tuple[MeasureKind, bool], str] = {}
     for measure in measures:
-        texts.setdefault(measure.kind, measure.text)
+        texts.setdefault((measure.kind, measure.value > measure.control_high), measure.text)
     return "; ".join(texts.values())
 
 
