@@ -49,7 +49,7 @@ from outlast._internal.postgres.application.tables import Tables
 from outlast._internal.postgres.application.watch import CommitWatch, Measured
 from outlast._internal.postgres.builds.clients import client_bin_dir
 from outlast._internal.postgres.builds.extensions import extension_advice
-from outlast._internal.postgres.clients.own_program import ENDED
+from outlast._internal.postgres.clients.own_program import ENDED, STARTED
 from outlast._internal.postgres.endpoint import endpoint_of
 from outlast._internal.results.checkers.causes.symptoms import first_fault_ns
 from outlast._internal.results.history.history import History
@@ -403,7 +403,7 @@ class ProgramSession:
             is_measured=watch is not None,
             reports_in_batches=not settings.argv,
             has_connected=watch is None or watch.sampler.has_seen_session,
-            unchecked=tuple(self._unchecked()),
+            unchecked=tuple(self._unchecked(history.ops)),
             connection=self._connection(),
             assistance=environment.assistance(self._settings, self._variables),
             last_lines=tuple(self._last_lines()),
@@ -435,7 +435,9 @@ class ProgramSession:
             ids = ops.value[own_attempts(ops, self._config) & ops.outcome_is(Outcome.OK)].tolist()
         return list(dict.fromkeys(map(str, ids)))
 
-    def _unchecked(self) -> Iterator[str]:
+    def _unchecked(self, ops: Ops) -> Iterator[str]:
+        if self._settings.restart and ops.f_is(STARTED).sum() > 1 + len(self._settings.processes):
+            yield "whether your own supervisor restarts the processes that exited, as Outlast did at once"
         if self._watch is None:
             yield (
                 "the program's writes that stored_ids does not return"
