@@ -115,6 +115,14 @@ def program_outcome(end: RunEnd, experiment: Experiment, seed: int) -> RunOutcom
     )
 
 
+def may_be_starved(end: RunEnd) -> bool:
+    """Return whether a run on an overloaded machine failed in a way that a lack of CPU time can cause by itself."""
+    report = end.document
+    rules = {_cause(check).get("rule") for check in report.get("checks", ()) if check["verdict"] == "fail"}
+    is_overloaded = bool((report.get("lateness") or {}).get("too_busy"))
+    return is_overloaded and bool(rules) and rules <= {"program-unlike-control", "program-sql-check"}
+
+
 def broken_invariants(end: RunEnd) -> list[str]:
     return list((end.document.get("program") or {}).get("broken_invariants", ()))
 

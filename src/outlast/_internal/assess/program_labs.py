@@ -12,7 +12,7 @@ from typing import Final
 from outlast._internal.assess.lab_place import LabPlace, on_free_ports
 from outlast._internal.assess.local_labs import LocalLabs
 from outlast._internal.assess.place import PlacedRun
-from outlast._internal.assess.program import beside_unfaulted, broken_invariants
+from outlast._internal.assess.program import beside_unfaulted, broken_invariants, may_be_starved
 from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.config.writing import written_drill
 from outlast._internal.base.private_files import write_private
@@ -44,6 +44,8 @@ class ProgramLabs(LabPlace):
         super().__init__()
         self._program, self._assess_only = program, assess_only
         self._control: asyncio.Task[RunEnd] | None = None
+        self._alone = asyncio.Lock()
+        self._endings: list[asyncio.Event] = []
         self._checked: asyncio.Task[RunEnd] | None = None
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
@@ -79,12 +81,27 @@ class ProgramLabs(LabPlace):
             self._control = self._without_fault("control", run, duration_s, self._control_option)
         if not self._has_control_beside:
             await asyncio.shield(self._control)
-        end = await self.executor.run([*self._arguments(run), *self._control_option])
+        end = await self._faulted([*self._arguments(run), *self._control_option])
         if not broken_invariants(end):
             return end
         # The invariants are checked only at the end of a run, which the control does not reach in time.
         self._checked = self._checked or self._without_fault("control-of-invariants", run, _INVARIANTS_S, [])
         return beside_unfaulted(end, await asyncio.shield(self._checked))
+
+    async def _faulted(self, arguments: list[str]) -> RunEnd:
+        """Run a drill. If the other copies of the program may have starved it, judge a second run without them."""
+        async with self._alone:
+            self._endings.append(ended := asyncio.Event())
+        try:
+            end = await self.executor.run(arguments)
+        finally:
+            ended.set()
+        if not (self._has_control_beside and self._endings[1:] and may_be_starved(end)):
+            return end
+        async with self._alone:
+            for other in self._endings:
+                await other.wait()
+            return await self.executor.run(arguments)
 
     def _without_fault(
         self, name: str, like: PlacedRun, duration_s: float, options: list[str]
