@@ -123,6 +123,16 @@ def may_be_starved(end: RunEnd) -> bool:
     return is_overloaded and bool(rules) and rules <= {"program-unlike-control", "program-sql-check"}
 
 
+def noting_starved(repeat: RunEnd, first: RunEnd) -> RunEnd:
+    """Keep an overloaded run in the report if its repeat passed, because a rare bug would look the same."""
+    program = repeat.document.get("program")
+    if not program or repeat.document["verdict"] != "pass":
+        return repeat
+    doubt = f"whether overload alone failed {first.document['store']}, whose repeat passed"
+    program = {**program, "unchecked": [*program["unchecked"], doubt]}
+    return replace(repeat, document={**repeat.document, "program": program})
+
+
 def broken_invariants(end: RunEnd) -> list[str]:
     return list((end.document.get("program") or {}).get("broken_invariants", ()))
 

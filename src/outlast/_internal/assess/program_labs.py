@@ -12,7 +12,12 @@ from typing import Final
 from outlast._internal.assess.lab_place import LabPlace, on_free_ports
 from outlast._internal.assess.local_labs import LocalLabs
 from outlast._internal.assess.place import PlacedRun
-from outlast._internal.assess.program import beside_unfaulted, broken_invariants, may_be_starved
+from outlast._internal.assess.program import (
+    beside_unfaulted,
+    broken_invariants,
+    may_be_starved,
+    noting_starved,
+)
 from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.config.writing import written_drill
 from outlast._internal.base.private_files import write_private
@@ -101,7 +106,7 @@ class ProgramLabs(LabPlace):
         async with self._alone:
             for other in self._endings:
                 await other.wait()
-            return await self.executor.run(arguments)
+            return noting_starved(await self.executor.run(arguments), end)
 
     def _without_fault(
         self, name: str, like: PlacedRun, duration_s: float, options: list[str]
