@@ -31,6 +31,8 @@ LIVE_SETTINGS: Final = "patroni-live.yml"
 A lab uses these settings instead of ``bootstrap.dcs``. The file is at the top of the user's deployment directory,
 next to the ``hosts`` file.
 """
+FORMATION_FILE: Final = "pg_autoctl-settings.json"
+"""The name of the file with the output of ``pg_autoctl show settings --json``. It is next to the ``hosts`` file."""
 VERSIONS_FILE: Final = "versions.txt"
 """The name of the file that lists the version of each program on each host. It is next to the ``hosts`` file."""
 COLLECTED_PRESET: Final = "/etc/systemd/system-preset/50-collected.preset"
@@ -163,6 +165,7 @@ class Stack:
         gaps: The differences that may make the cluster fail in the lab although it works in production.
         unreadable: The reason why each unreadable file could not be read, by path.
         unused: The configuration files that are empty or were assigned to no host. Maps each path to the reason.
+        formation_file: The file with the output of ``pg_autoctl show settings --json``, if the user gave one.
     """
 
     origin: str
@@ -178,6 +181,12 @@ class Stack:
     gaps: list[LabDifference] = field(default_factory=list)
     unreadable: dict[str, str] = field(default_factory=dict)
     unused: dict[str, str] = field(default_factory=dict)
+    formation_file: HostFile | None = None
+
+    @property
+    def shared_files(self) -> list[HostFile]:
+        """The files with the settings that a manager stores for the whole cluster. They belong to no host."""
+        return list(filter(None, [self.live_settings, self.formation_file]))
 
     def address_of(self, name: str) -> str:
         """Return the address that a host name has in the lab. An unknown name or an address is returned unchanged."""
@@ -198,7 +207,7 @@ class Stack:
     def digest(self) -> str:
         """Return a short hash of the user's files and the observed facts."""
         files = [file for host in self.hosts for _, file in sorted(host.files.items()) if file.origin]
-        files += filter(None, [self.live_settings, self.versions_file])
+        files += filter(None, [*self.shared_files, self.versions_file])
         contents = [*(file.content for file in files), *filter(None, [self.observed])]
         return hashlib.sha256(repr(contents).encode()).hexdigest()[:8]
 

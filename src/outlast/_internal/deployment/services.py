@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
@@ -14,6 +15,7 @@ from outlast._internal.deployment import repmgrd_script
 from outlast._internal.deployment.formats.conf import conf_values
 from outlast._internal.deployment.formats.haproxy.parser import config_arguments, loaded_files
 from outlast._internal.deployment.formats.patroni import merge_documents
+from outlast._internal.deployment.formats.pg_autoctl import config_used_by, read_autoctl_config
 from outlast._internal.deployment.formats.units import (
     BY_HAND,
     STOPPED,
@@ -31,6 +33,10 @@ from outlast._internal.deployment.hosts import COLLECTED_PRESET, FIRST_BOOT, Hos
 from outlast._internal.deployment.red_hat import red_hat_hosts, red_hat_units
 
 STORES: Final = ("etcd", "consul", "zookeeper")
+SERVER_OWNERS: Final = ("patroni", "pg_autoctl")
+"""The cluster managers that start PostgreSQL themselves, so that it has no service of its own."""
+SERVERS: Final = (*SERVER_OWNERS, "postgres")
+"""The programs whose service runs a PostgreSQL server."""
 _RELOAD: Final = "ExecReload=/bin/kill -HUP $MAINPID"
 _CLUSTER: Final = "/usr/bin/pg_ctlcluster --skip-systemctl-redirect"
 DEFAULT_UNITS: Final = {
@@ -47,6 +53,8 @@ DEFAULT_UNITS: Final = {
     f"ExecStart={_CLUSTER} %i start; ExecStop={_CLUSTER} -m fast %i stop; ExecReload={_CLUSTER} %i reload",
     "repmgrd": "User=postgres; After=postgresql.service; "
     f"ExecStart=/usr/bin/repmgrd -f CONFIG --daemonize=false; {_RELOAD}",
+    "pgautofailover": "User=postgres; Restart=always; StartLimitBurst=0; ExecStart=/usr/bin/pg_autoctl run; "
+    "ExecReload=/usr/bin/pg_autoctl reload",
     "pgpool2": f"User=postgres; KillSignal=SIGINT; ExecStart=/usr/sbin/pgpool -n -f CONFIG; {_RELOAD}",
     "pgbouncer": f"User=postgres; KillSignal=SIGINT; ExecStart=/usr/sbin/pgbouncer CONFIG; {_RELOAD}",
     "haproxy": "Restart=always; KillMode=mixed; SuccessExitStatus=143; ExecReload=/bin/kill -USR2 $MAINPID; "
@@ -62,6 +70,7 @@ file.
 _CONFIGS: Final = {
     "patroni": ("/etc/patroni/config.yml", "/etc/patroni/patroni.y*ml", "/etc/patroni*.y*ml"),
     "repmgrd": ("/etc/repmgr.conf", "*/repmgr.conf"),
+    "pg_autoctl": ("*/pg_autoctl.cfg",),
     "pgpool": ("/etc/pgpool2/pgpool.conf", "*/pgpool.conf"),
     "pgbouncer": ("/etc/pgbouncer/pgbouncer.ini", "*/pgbouncer.ini"),
     "haproxy": ("/etc/haproxy/haproxy.cfg", "*/haproxy.cfg"),
@@ -74,6 +83,7 @@ _CONFIGS: Final = {
 }
 _ALIASES: Final = {
     **dict.fromkeys(("postgresql", "postmaster", "pg_ctl", "pg_ctlcluster"), "postgres"),
+    "pgautofailover": "pg_autoctl",
     "pgpool2": "pgpool",
     "repmgr": "repmgrd",
     "zkServer.sh": "zookeeper",
@@ -130,6 +140,9 @@ class HostService:
 
     def settings(self) -> dict[str, str]:
         """Return the ``name = value`` settings of the configuration file and of the files that it includes."""
+        if self.program == "pg_autoctl":
+            entries = read_autoctl_config(self.host.source(self.config)).entries
+            return {key: at.text for key, at in entries.items() if at}
         return conf_values(self.config, self.host.files, self.host.text, self.program)
 
 
@@ -159,6 +172,8 @@ def supply_units(host: StackHost, *, is_red_hat: bool = False) -> None:
         if name == "repmgrd" and repmgrd_script.DEFAULTS in host.files:
             config = usual_config(host, name) or _CONFIGS[name][0]
             directives = [*repmgrd_script.directives(host, config), _RELOAD]
+        elif name == "pgautofailover":
+            directives += _autoctl_environment(host)
         host.supply(f"/usr/lib/systemd/system/{name}.service", _unit_text(directives))
     for unit in host.matching("*.service"):
         for path in re.findall(r"/[\w./-]+-check-db-dir\b", host.text(unit)):
@@ -173,12 +188,22 @@ def supply_units(host: StackHost, *, is_red_hat: bool = False) -> None:
     manual = [name for name, mode in modes.items() if mode == "manual"]
     services = services_of(host) if started or manual else []
     # A Debian PostgreSQL cluster whose start.conf says "manual" does not start at boot, so assume that an
-    # administrator started it by hand. Do not assume that if the host runs Patroni, which starts the server itself,
+    # administrator started it by hand. Do not assume that if the host runs a manager that starts the server,
     # or if `outlast collect` recorded which services run on the host.
-    if COLLECTED_PRESET not in host.files and all(service.program != "patroni" for service in services):
+    if COLLECTED_PRESET not in host.files and all(
+        service.program not in SERVER_OWNERS for service in services
+    ):
         started += manual
     at_boot = {service.unit.name for service in services}
     start_by_hand(host, *(name for name in started if name not in at_boot))
+
+
+def _autoctl_environment(host: StackHost) -> list[str]:
+    """Return the directives with which pg_autoctl finds the host's pg_autoctl.cfg."""
+    config = usual_config(host, "pg_autoctl")
+    pgdata = read_autoctl_config(host.source(config))["postgresql.pgdata"].text
+    variables = {"PGDATA": pgdata, "XDG_CONFIG_HOME": config.partition("/pg_autoctl/")[0]}
+    return [f"Environment={shlex.quote(f'{name}={value}')}" for name, value in variables.items() if value]
 
 
 def with_units(stack: Stack) -> Stack:
@@ -301,6 +326,8 @@ def _read_services(
         parts = _directory_files(host, argv[-1]) if program == "patroni" and argv else []
         if program == "haproxy":
             parts = loaded_files(haproxy_arguments(unit, argv), host.files)
+        elif program == "pg_autoctl":
+            stated = config_used_by(argv, unit.environment(host.text), host.files)
         config, *others = parts or [stated or usual_config(host, program)]
         services.append(HostService(host, unit, program, argv, config, tuple(others)))
     return tuple(services)

@@ -31,6 +31,7 @@ from outlast._internal.deployment.model.neighbours import NeighbourCluster
 from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.parameters import ServerParameters
 from outlast._internal.deployment.model.patroni import PatroniDeployment
+from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode, FormationSettings
 from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig, pgbouncer_of
 from outlast._internal.deployment.model.pgpool import PgpoolInstance
 from outlast._internal.deployment.model.program_files import (
@@ -44,7 +45,7 @@ from outlast._internal.deployment.model.servers import ServerFiles, loose_server
 from outlast._internal.deployment.model.stores import StoreProcesses
 from outlast._internal.deployment.model.vip_manager import VipManager, vip_manager_of
 from outlast._internal.deployment.operators.cluster import OperatedCluster
-from outlast._internal.deployment.services import STORES, HostService, services_of
+from outlast._internal.deployment.services import SERVER_OWNERS, SERVERS, STORES, HostService, services_of
 
 _RECENT_MODELS: Final[deque[tuple[Deployment, object]]] = deque(maxlen=8)
 """The latest models, each with the state of its stack at the time. An assessment compares a few stacks at once."""
@@ -155,13 +156,14 @@ class Deployment:
         if self.operated:
             return [self.operated.sources[file] for file in self.operated.files]
         hosts = [*self.stack.hosts, *(service.host for service in self.unplaced)]
-        files = [*(file for host in hosts for file in host.files.values()), self.stack.live_settings]
-        return list({file.origin: file.as_written for file in files if file and file.origin}.values())
+        files = [*(file for host in hosts for file in host.files.values()), *self.stack.shared_files]
+        return list({file.origin: file.as_written for file in files if file.origin}.values())
 
     @cached_property
     def program_files(self) -> list[ProgramFile]:
         """The user's files that a program reads, once for each host."""
         servers = [*self.plain_servers.values(), *(node.files for node in self.patroni.nodes)]
+        servers += [node.server for node in self.autoctl_nodes if node.is_monitor]
         parameters = [server.parameters for server in servers]
         lines = [line for settings in parameters for line in (settings.root, *settings.entries.values())]
         return program_files(self.services, [*lines, *(line for node in self.nodes for line in node.hba)])
@@ -214,16 +216,18 @@ class Deployment:
             for voters in self.stores.voter_lists(program):
                 yield from voters.hosts
         yield from (node.login["host"] for node in self.repmgr_nodes)
+        yield from (node.hostname for node in self.autoctl_nodes)
         for pgpool in self.pgpools:
             yield from (backend.host for backend in pgpool.backends)
             yield from (member.text for member in pgpool.watchdog_members.values())
 
     @cached_property
     def plain_servers(self) -> dict[str, ServerFiles]:
-        """The files of each PostgreSQL server that Patroni does not start, by the name of its host."""
-        managed = {"", *(service.host.name for service in self.running("patroni"))}
+        """The files of each server that Patroni does not start, by host, without pg_auto_failover's monitor."""
+        managed = {"", *(service.host.name for service in self.running(*SERVER_OWNERS))}
         servers = (service for service in self.running("postgres") if service.host.name not in managed)
-        return {service.host.name: plain_server_files(service) for service in servers}
+        kept = {node.settings.host: node.server for node in self.keepers if node.settings.host}
+        return kept | {service.host.name: plain_server_files(service) for service in servers}
 
     @cached_property
     def patroni(self) -> PatroniDeployment:
@@ -251,6 +255,26 @@ class Deployment:
         return list(map(vip_manager_of, self.configured("vip-manager")))
 
     @cached_property
+    def autoctl_nodes(self) -> list[AutoctlNode]:
+        """Each of the user's configurations of pg_autoctl, including the monitor's."""
+        return list(map(AutoctlNode.of, self.configured("pg_autoctl")))
+
+    @property
+    def keepers(self) -> list[AutoctlNode]:
+        """pg_auto_failover's data nodes."""
+        return [node for node in self.autoctl_nodes if not node.is_monitor]
+
+    @property
+    def monitor(self) -> AutoctlNode | None:
+        """pg_auto_failover's monitor, if its files are known."""
+        return next((node for node in self.autoctl_nodes if node.is_monitor), None)
+
+    @cached_property
+    def formation(self) -> FormationSettings:
+        """The settings of pg_auto_failover's formation. Raises ConfigError."""
+        return FormationSettings.of(self.keepers, self.stack.formation_file)
+
+    @cached_property
     def repmgr_nodes(self) -> list[RepmgrNode]:
         """Each of the user's configurations of repmgr, including a witness's."""
         return list(map(RepmgrNode.of, self.configured("repmgrd")))
@@ -263,8 +287,10 @@ class Deployment:
 
     @cached_property
     def witness_hosts(self) -> set[str]:
-        """The hosts whose PostgreSQL is a repmgr witness. A witness accepts writes, but holds none of the data."""
-        return {node.settings.host for node in self.repmgr_nodes if node.is_witness} - {""}
+        """The hosts whose PostgreSQL accepts writes but holds none of the data: a repmgr witness, or a monitor."""
+        hosts = {node.settings.host for node in self.repmgr_nodes if node.is_witness}
+        hosts |= {node.settings.host for node in self.autoctl_nodes if node.is_monitor}
+        return hosts - {"", *(node.settings.host for node in self.keepers)}
 
     @cached_property
     def pgpools(self) -> list[PgpoolInstance]:
@@ -273,9 +299,9 @@ class Deployment:
 
     @cached_property
     def nodes(self) -> Sequence[DatabaseNode]:
-        """The PostgreSQL servers, without any repmgr witness.
+        """The PostgreSQL servers, without any witness or monitor.
 
-        They are read from Patroni's files if there are any, or else from repmgr's, or else from Pgpool-II's.
+        They are read from the files of the first of Patroni, pg_auto_failover, repmgr and Pgpool-II that has any.
         """
 
         def files_on(host: str) -> ServerFiles:
@@ -283,6 +309,8 @@ class Deployment:
 
         if self.configured("patroni"):
             return self.patroni.nodes
+        if self.keepers:
+            return [node.database_node(self.formation, self.addresses) for node in self.keepers]
         if self.repmgr_nodes:
             nodes = (node for node in self.repmgr_nodes if not node.is_witness)
             return [node.database_node(files_on(node.settings.host), self.addresses) for node in nodes]
@@ -342,8 +370,8 @@ class Deployment:
     @cached_property
     def node_count(self) -> int:
         """The number of PostgreSQL servers, or 0 if the files may not show all of them."""
-        count = len({service.host.name for service in self.running("patroni", "postgres")} - {""})
-        described = len(self.configured("patroni") or self.configured("repmgrd"))
+        count = len({service.host.name for service in self.running(*SERVERS)} - {""})
+        described = len(self.configured("patroni") or self.configured("repmgrd") or self.autoctl_nodes)
         has_all_files = described == count and (count > 2 or bool(self.configured("haproxy")))
         return count if self.stack.is_by_host or self.configured("pgpool") or has_all_files else 0
 

@@ -15,7 +15,7 @@ class DatabaseNode:
 
     Attributes:
         name: In a review, this is an ``UnknownValue`` if the files do not determine it.
-        manager: ``patroni``, ``repmgr`` or ``pgpool``.
+        manager: ``patroni``, ``pg_auto_failover``, ``repmgr`` or ``pgpool``.
         version: PostgreSQL's major version; see ``servers.major_version``.
         port_setting: The setting that tells the manager on which port to reach the server. None if the manager also
             sets the port on which the server listens, so that the two cannot disagree.

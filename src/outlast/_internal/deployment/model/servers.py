@@ -104,6 +104,13 @@ def patroni_server_files(
     return _read(host, main, _find(host, directories, _AUTO_CONF), rules, [])
 
 
+def data_directory_files(host: StackHost, data: str, pg_ctl: str) -> ServerFiles:
+    """Return the files of a server whose postgresql.conf is in its data directory, as it is under pg_autoctl."""
+    main = _find(host, [data], "postgresql.conf")
+    hba_file = read_settings(host, "postgresql", main)["hba_file"].text or "pg_hba.conf"
+    return _read(host, main, _find(host, [data], _AUTO_CONF), posixpath.join(data, hba_file), [pg_ctl, data])
+
+
 def loose_server_files(loose: HostService, *, may_be_unused: bool) -> ServerFiles:
     """Return the contents of a postgresql.conf or pg_hba.conf whose host is not known.
 

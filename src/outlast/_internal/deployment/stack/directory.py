@@ -20,6 +20,7 @@ from outlast._internal.deployment.discovery.walk import ListedFile
 from outlast._internal.deployment.facts.model import FACTS_FILE, load_facts
 from outlast._internal.deployment.hosts import (
     CLIENT,
+    FORMATION_FILE,
     LIVE_SETTINGS,
     VERSIONS_FILE,
     HostFile,
@@ -61,8 +62,8 @@ def read_directory(path: str, *, for_review: bool = False) -> Stack:
                 file=listing.file,
                 hint="add its address, or move its directory away",
             )
-    if os.path.lexists(root / LIVE_SETTINGS):
-        _read_live_settings(stack, root / LIVE_SETTINGS)
+    stack.live_settings = _read_shared_file(stack, root / LIVE_SETTINGS)
+    stack.formation_file = _read_shared_file(stack, root / FORMATION_FILE)
     if (root / VERSIONS_FILE).exists() and (versions := read_file(stack, root / VERSIONS_FILE, root)):
         read_versions(stack, versions)
         if any("patroni" in host.versions for host in stack.hosts):
@@ -85,12 +86,14 @@ def read_directory(path: str, *, for_review: bool = False) -> Stack:
     return stack
 
 
-def _read_live_settings(stack: Stack, path: Path) -> None:
+def _read_shared_file(stack: Stack, path: Path) -> HostFile | None:
+    if not os.path.lexists(path):
+        return None
     file = read_file(stack, path, path.parent, for_review=True)
     if reason := content_problem(file.content) if file else unreadable_reason(path, path.parent):
         stack.unreadable[str(path)] = reason
-    else:
-        stack.live_settings = file
+        return None
+    return file
 
 
 def _note_strays(stack: Stack) -> None:
@@ -99,12 +102,12 @@ def _note_strays(stack: Stack) -> None:
     A file counts as used if a host's directory has a symlink to it.
     """
     root = Path(stack.origin)
-    files = [stack.live_settings, *(file for host in stack.hosts for file in host.files.values())]
-    linked = {os.path.realpath(file.origin) for file in files if file and Path(file.origin).is_symlink()}
+    files = [*stack.shared_files, *(file for host in stack.hosts for file in host.files.values())]
+    linked = {os.path.realpath(file.origin) for file in files if Path(file.origin).is_symlink()}
     listed = [
         ListedFile(str(path), (path.name,), stack.origin, is_regular=False)
         for path in sorted(root.iterdir())
-        if path.name not in ("hosts", LIVE_SETTINGS, FACTS_FILE, VERSIONS_FILE)
+        if path.name not in ("hosts", LIVE_SETTINGS, FORMATION_FILE, FACTS_FILE, VERSIONS_FILE)
         and not path.name.startswith(".")
     ]
     for stray in recognise_files(listed):

@@ -10,8 +10,8 @@ class HostFacts(TypedDict):
 
     Attributes:
         units: The systemd unit of each program, by program name.
-        config: The path of Patroni's or repmgr's configuration, or "".
-        member: The host's name in Patroni, or else its host name.
+        config: The path of the cluster manager's configuration, or "".
+        member: The host's name in Patroni or pg_auto_failover, or else its host name.
         port: PostgreSQL's port, or 0 if the host has no server.
         data: PostgreSQL's data directory, or "".
     """

@@ -15,12 +15,18 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.keepalived import keepalived_of
 from outlast._internal.deployment.model.patroni import local_config, postgres_version
 from outlast._internal.deployment.model.patroni_local import ROLES, PatroniLocalConfig
+from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
 from outlast._internal.deployment.model.pgbouncer import pgbouncer_of
 from outlast._internal.deployment.releases import version_key
-from outlast._internal.deployment.services import STORES, running, services_of
+from outlast._internal.deployment.services import SERVERS, STORES, running, services_of
 from outlast._internal.deployment.stack.fact_types import HostFacts, SlotCopyFacts
 
-MANAGERS: Final = {"patroni": "patroni", "repmgrd": "repmgr", "pgpool": "pgpool"}
+MANAGERS: Final = {
+    "patroni": "patroni",
+    "pg_autoctl": "pg_auto_failover",
+    "repmgrd": "repmgr",
+    "pgpool": "pgpool",
+}
 """Maps each cluster manager's program to the name of its Outlast system.
 
 If the user's hosts run several of these programs, the one that comes first here is assumed to handle failovers.
@@ -67,6 +73,15 @@ def host_facts(host: StackHost) -> HostFacts:
         facts["config"] = patroni.config_argument
         facts["port"] = local.port
         facts["data"] = local.settings["postgresql.data_dir"].text
+    elif "pg_autoctl" in services:
+        nodes = [AutoctlNode.of(service) for service in services_of(host) if service.program == "pg_autoctl"]
+        # If the monitor shares its host with a data node, the facts describe the data node.
+        node = min(nodes, key=lambda node: node.is_monitor)
+        facts["units"]["pg_autoctl"] = node.service.unit.name
+        facts["member"] = node.name
+        facts["config"] = node.service.config
+        facts["port"] = node.port
+        facts["data"] = node.pgdata
     elif postgres := services.get("postgres"):
         settings = postgres.settings()
         facts["port"] = int(as_number(settings.get("port")) or 5432)
@@ -113,7 +128,7 @@ def version_of(stack: Stack) -> int | None:
         service = patroni.services[0]
         if version := postgres_version(service, local_config(service).postgresql(patroni.dynamic)):
             return version
-    if servers := running(stack, "patroni", "postgres"):
+    if servers := running(stack, *SERVERS):
         host = servers[0].host
         text = _named_paths(host)
         if found := re.search(rf"{_VERSION.pattern}/bin", text) or _VERSION.search(text):
@@ -127,7 +142,7 @@ def _named_paths(host: StackHost) -> str:
     """Return the values of a host's PostgreSQL and manager settings, and the code of its units and scripts."""
     texts: list[str] = []
     for service in services_of(host):
-        if service.program in ("postgres", "repmgrd", "pgpool"):
+        if service.program in ("postgres", "pg_autoctl", "repmgrd", "pgpool"):
             texts += service.settings().values()
         elif service.program == "patroni":
             texts += (
@@ -150,6 +165,8 @@ def sync_of(stack: Stack, patroni: str | None = None) -> Literal["off", "on", "s
         stack: The hosts and their files.
         patroni: The Patroni version that interprets the files. The default is the version on the user's first node.
     """
+    if keepers := Deployment.of(stack).keepers:
+        return Deployment.of(stack).formation.sync_under(keepers[0].name)
     cluster = Deployment.of(stack).patroni
     first_version = next((member.version for member in cluster.members.values()), "")
     dynamic = cluster.dynamic_in(patroni or first_version)
@@ -165,6 +182,8 @@ def sync_of(stack: Stack, patroni: str | None = None) -> Literal["off", "on", "s
 
 def stated_standby_names(deployment: Deployment) -> str:
     """Return ``synchronous_standby_names`` from the first server whose files set it, or ""."""
+    if deployment.keepers:  # pg_autoctl overwrites it with what the formation implies
+        return ""
     servers = [server.parameters for server in deployment.plain_servers.values()]
     servers += map(deployment.patroni.parameters_on, deployment.patroni.services)
     stated = (parameters["synchronous_standby_names"].text for parameters in servers)
@@ -182,7 +201,7 @@ def delays(stack: Stack) -> Iterator[tuple[str, float]]:
             yield "retry_timeout for a DCS member on the same host", float(timing["retry_timeout"])
     deployment = Deployment.of(stack)
     # Use the delays of the slowest node, because it may be the one that has to notice the failure.
-    for managers in (deployment.repmgr_nodes, deployment.pgpools):
+    for managers in (deployment.autoctl_nodes, deployment.repmgr_nodes, deployment.pgpools):
         waits = [list(manager.delays()) for manager in managers]
         yield from max(waits, key=lambda own: sum(seconds for _, seconds in own), default=[])
     if rise_s := max((haproxy.time_to_mark_up_s for haproxy in deployment.haproxy), default=0):

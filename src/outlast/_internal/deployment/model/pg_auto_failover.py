@@ -1,0 +1,176 @@
+"""The effective settings of pg_auto_failover's monitor, data nodes and formation.
+
+Sources: pg_auto_failover's keeper_config.c, monitor_config.c and node_active_protocol.c.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Final, Literal
+
+from outlast._internal.deployment.formats.conf_units import as_number
+from outlast._internal.deployment.formats.formation import PRIORITY, QUORUM, SYNC_STANDBYS, read_formation
+from outlast._internal.deployment.formats.pg_autoctl import read_autoctl_config
+from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.values import connection_options
+from outlast._internal.deployment.hosts import HostFile
+from outlast._internal.deployment.model.addresses import AddressBook
+from outlast._internal.deployment.model.nodes import DatabaseNode
+from outlast._internal.deployment.model.servers import ServerFiles, data_directory_files
+from outlast._internal.deployment.pg_autoctl_values import (
+    KEEPER_DEFAULTS,
+    MONITOR_DEFAULTS,
+    PRIORITY_DEFAULT,
+    time_to_detect_s,
+)
+from outlast._internal.deployment.services import HostService
+
+_TRANSITIONS_S: Final = 5
+"""How long the states of a failover take. Each needs a report, and keepers report once a second."""
+
+
+@dataclass(eq=False)
+class AutoctlNode:
+    """The monitor or a data node, as its pg_autoctl.cfg describes it."""
+
+    service: HostService
+    settings: FileSettings
+
+    @classmethod
+    def of(cls, service: HostService) -> AutoctlNode:
+        """Return the node that a pg_autoctl service runs."""
+        return cls(service, read_autoctl_config(service.host.source(service.config), service.host.name))
+
+    def __getitem__(self, key: str) -> FileSetting:
+        return self.settings[key]
+
+    @property
+    def is_monitor(self) -> bool:
+        """Whether the node is the monitor, which holds none of the data."""
+        return self["pg_autoctl.role"].text == "monitor"
+
+    @property
+    def name(self) -> str:
+        """The node's name on the monitor, or else its host's name."""
+        return self["pg_autoctl.name"].text or self.settings.host or self.hostname
+
+    @property
+    def hostname(self) -> str:
+        """The name or address at which the others reach the node. Old releases call it ``nodename``."""
+        return self["pg_autoctl.hostname"].text or self["pg_autoctl.nodename"].text
+
+    @property
+    def pgdata(self) -> str:
+        """PostgreSQL's data directory."""
+        return self["postgresql.pgdata"].text.rstrip("/")
+
+    @property
+    def port(self) -> int:
+        """PostgreSQL's port."""
+        return self["postgresql.port"].number(5432)
+
+    @property
+    def formation(self) -> str:
+        """The name of a data node's formation."""
+        return self["pg_autoctl.formation"].text or "default"
+
+    @property
+    def monitor_uri(self) -> str:
+        """The connection string with which a data node reaches the monitor. It may hold a password."""
+        return self["pg_autoctl.monitor"].text
+
+    @property
+    def monitor_host(self) -> str:
+        """The host in ``monitor_uri``, or ""."""
+        return connection_options(self.monitor_uri).get("host", "")
+
+    @cached_property
+    def server(self) -> ServerFiles:
+        """The files of the node's PostgreSQL."""
+        return data_directory_files(self.service.host, self.pgdata, self["postgresql.pg_ctl"].text)
+
+    def timeout(self, key: str) -> FileSetting:
+        """Return where a key of ``timeouts`` is set, or would be."""
+        return self.server.parameters[f"pgautofailover.{key}"] if self.is_monitor else self[f"timeout.{key}"]
+
+    @cached_property
+    def timeouts(self) -> dict[str, int]:
+        """The effective value of each key of ``MONITOR_DEFAULTS`` or, on a data node, of ``KEEPER_DEFAULTS``."""
+        if not self.is_monitor:
+            return {key: self.timeout(key).number(default) for key, default in KEEPER_DEFAULTS.items()}
+        values = {}
+        for key, default in MONITOR_DEFAULTS.items():
+            unit = "" if key.endswith(("_threshold", "_retries")) else "ms"
+            stated = as_number(self.timeout(key).text, unit) or 0
+            most = 100 if key.endswith("_retries") else 2**31 - 1
+            # PostgreSQL only warns of an extension's invalid setting, and uses the default.
+            values[key] = round(stated) if 1 <= stated <= most else default
+        return values
+
+    def delays(self) -> Iterator[tuple[str, float]]:
+        """Yield (description, seconds) for each delay that the node adds to a failover. Only the monitor has any."""
+        if self.is_monitor:
+            yield "the monitor's health checks", time_to_detect_s(self.timeouts)
+            yield "primary_demote_timeout", self.timeouts["primary_demote_timeout"] / 1000
+            yield "the state transitions", _TRANSITIONS_S
+
+    def database_node(self, formation: FormationSettings, addresses: AddressBook) -> DatabaseNode:
+        """Return the model of a data node's PostgreSQL server."""
+        return DatabaseNode(
+            name=self.name,
+            host=addresses.machine(self.hostname),
+            port=self.port,
+            parameters=self.server.parameters,
+            hba=self.server.hba,
+            logins={},  # pg_autoctl adds the pg_hba.conf lines that its nodes need
+            manager="pg_auto_failover",
+            version=self.server.version,
+            manager_sets_sync=True,
+            may_lead=formation.priority(self.name) > 0,
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class FormationSettings:
+    """The settings that the monitor keeps in its database. What the user did not state has pg_autoctl's default.
+
+    Attributes:
+        nodes: The names of the data nodes.
+        stated: See ``read_formation``.
+    """
+
+    name: str
+    nodes: Sequence[str]
+    stated: Mapping[tuple[str, str], FileSetting]
+
+    @classmethod
+    def of(cls, keepers: Sequence[AutoctlNode], file: HostFile | None) -> FormationSettings:
+        """Return the formation of some data nodes. Raises ConfigError."""
+        name = keepers[0].formation if keepers else "default"
+        return cls(name, [node.name for node in keepers], read_formation(file.as_written) if file else {})
+
+    def at(self, setting: str, owner: str) -> FileSetting:
+        """Return where a setting of a node or of the formation is stated. The file is "" if it is not."""
+        return self.stated.get((setting, owner), FileSetting("formation", ""))
+
+    def priority(self, node: str) -> int:
+        """Return a node's candidate priority. A node with priority 0 is never promoted."""
+        return self.at(PRIORITY, node).number(PRIORITY_DEFAULT)
+
+    def is_in_quorum(self, node: str) -> bool:
+        """Return whether a node can be a synchronous standby."""
+        return self.at(QUORUM, node).word != "off"
+
+    @property
+    def number_sync_standbys(self) -> int:
+        """How many standbys a commit always waits for. The monitor sets 1 when a third node joins the quorum."""
+        default = int(sum(map(self.is_in_quorum, self.nodes)) > 2)
+        return self.at(SYNC_STANDBYS, self.name).number(default)
+
+    def sync_under(self, primary: str) -> Literal["off", "on", "quorum"]:
+        """Return the value of ``sync`` in a cluster file that applies while a node is the primary."""
+        if not any(self.is_in_quorum(node) for node in self.nodes if node != primary):
+            return "off"
+        return "quorum" if self.number_sync_standbys else "on"
