@@ -276,8 +276,8 @@ async def test_pg_auto_failover_gets_its_votes_before_the_number() -> None:
     subject = await read_subject(["postgresql.conf"], system="pg_auto_failover", settings=["sync=off"])
     (change,) = subject.changes({"sync": "strict"})
     assert change.steps[2:] == (
-        "(untested) pg_autoctl set node replication-quorum --name pg-node-3 true",
-        "(untested) pg_autoctl set formation number-sync-standbys 1",
+        "On one node, run: pg_autoctl set node replication-quorum --formation default --name pg-node-3 true",
+        "On one node, run: pg_autoctl set formation number-sync-standbys --formation default 1",
         "When you assess the changed cluster, omit --set sync=off.",
     )
 

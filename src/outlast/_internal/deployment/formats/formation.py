@@ -49,3 +49,9 @@ def with_formation_value(text: str, at: FileSetting, value: int) -> str:
     section, index, key = at.path
     document[section][index][key] = json.dumps(value)
     return json.dumps(document, indent=4, ensure_ascii=False) + "\n"
+
+
+def set_arguments(formation: str, setting: str, owner: str, value: int) -> list[str]:
+    """Return the arguments with which pg_autoctl changes a setting of a running formation, or of its node ``owner``."""
+    scope, node = ("formation", []) if setting == SYNC_STANDBYS else ("node", ["--name", owner])
+    return ["set", scope, re.sub("[ _]", "-", setting), "--formation", formation, *node, json.dumps(value)]

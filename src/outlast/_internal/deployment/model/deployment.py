@@ -162,8 +162,7 @@ class Deployment:
     @cached_property
     def program_files(self) -> list[ProgramFile]:
         """The user's files that a program reads, once for each host."""
-        servers = [*self.plain_servers.values(), *(node.files for node in self.patroni.nodes)]
-        servers += [node.server for node in self.autoctl_nodes if node.is_monitor]
+        servers = [*self.servers_with_monitor.values(), *(node.files for node in self.patroni.nodes)]
         parameters = [server.parameters for server in servers]
         lines = [line for settings in parameters for line in (settings.root, *settings.entries.values())]
         return program_files(self.services, [*lines, *(line for node in self.nodes for line in node.hba)])
@@ -228,6 +227,13 @@ class Deployment:
         servers = (service for service in self.running("postgres") if service.host.name not in managed)
         kept = {node.settings.host: node.server for node in self.keepers if node.settings.host}
         return kept | {service.host.name: plain_server_files(service) for service in servers}
+
+    @property
+    def servers_with_monitor(self) -> dict[str, ServerFiles]:
+        """``plain_servers``, and pg_auto_failover's monitor if it has a host to itself."""
+        return (
+            {self.monitor.settings.host: self.monitor.server} if self.monitor else {}
+        ) | self.plain_servers
 
     @cached_property
     def patroni(self) -> PatroniDeployment:

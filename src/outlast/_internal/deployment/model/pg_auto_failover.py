@@ -6,14 +6,21 @@ Sources: pg_auto_failover's keeper_config.c, monitor_config.c and node_active_pr
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final, Literal
 
+from outlast._internal.deployment.formats.conf import with_assignment
 from outlast._internal.deployment.formats.conf_units import as_number
-from outlast._internal.deployment.formats.formation import PRIORITY, QUORUM, SYNC_STANDBYS, read_formation
-from outlast._internal.deployment.formats.pg_autoctl import read_autoctl_config
-from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
+from outlast._internal.deployment.formats.formation import (
+    PRIORITY,
+    QUORUM,
+    SYNC_STANDBYS,
+    read_formation,
+    set_arguments,
+)
+from outlast._internal.deployment.formats.pg_autoctl import read_autoctl_config, with_autoctl_option
+from outlast._internal.deployment.formats.settings import Edit, FileSetting, FileSettings
 from outlast._internal.deployment.formats.values import connection_options
 from outlast._internal.deployment.hosts import HostFile
 from outlast._internal.deployment.model.addresses import AddressBook
@@ -27,6 +34,8 @@ from outlast._internal.deployment.pg_autoctl_values import (
 )
 from outlast._internal.deployment.services import HostService
 
+GENERATED_FILES: Final = ("postgresql-auto-failover.conf", "postgresql-auto-failover-standby.conf")
+"""The files that pg_autoctl overwrites. postgresql.conf includes them first, so its own lines override theirs."""
 _TRANSITIONS_S: Final = 5
 """How long the states of a failover take. Each needs a report, and keepers report once a second."""
 
@@ -90,6 +99,20 @@ class AutoctlNode:
     def server(self) -> ServerFiles:
         """The files of the node's PostgreSQL."""
         return data_directory_files(self.service.host, self.pgdata, self["postgresql.pg_ctl"].text)
+
+    @property
+    def own_parameters(self) -> FileSettings:
+        """The parameters outside ``GENERATED_FILES``. An edit of any other parameter goes to postgresql.conf."""
+        parameters = self.server.parameters
+        own = {name: at for name, at in parameters.entries.items() if not at.file.endswith(GENERATED_FILES)}
+        return replace(parameters, entries=own)
+
+    def timeout_edit(self, key: str, value: object) -> tuple[str, Edit]:
+        """Return the file and the edit that change a key of ``timeouts``."""
+        name = self.timeout(key).key
+        if self.is_monitor:
+            return self.own_parameters[name].file, lambda text: with_assignment(text, name, value)
+        return self[name].file, lambda text: with_autoctl_option(text, name, value)
 
     def timeout(self, key: str) -> FileSetting:
         """Return where a key of ``timeouts`` is set, or would be."""
@@ -168,6 +191,23 @@ class FormationSettings:
         """How many standbys a commit always waits for. The monitor sets 1 when a third node joins the quorum."""
         default = int(sum(map(self.is_in_quorum, self.nodes)) > 2)
         return self.at(SYNC_STANDBYS, self.name).number(default)
+
+    def commands_to_reach(self, wanted: FormationSettings) -> list[list[str]]:
+        """Return the arguments of each pg_autoctl command that changes these settings to the ``wanted`` ones.
+
+        The order matters, because the monitor rejects a ``number_sync_standbys`` that the quorum cannot satisfy.
+        """
+        moved = [node for node in self.nodes if self.is_in_quorum(node) != wanted.is_in_quorum(node)]
+        values: list[tuple[str, str, int]] = [
+            (QUORUM, node, True) for node in moved if wanted.is_in_quorum(node)
+        ]
+        if wanted.number_sync_standbys != self.number_sync_standbys:
+            values.append((SYNC_STANDBYS, self.name, wanted.number_sync_standbys))
+        values += [(QUORUM, node, False) for node in moved if self.is_in_quorum(node)]
+        for node in self.nodes:
+            if wanted.priority(node) != self.priority(node):
+                values.append((PRIORITY, node, wanted.priority(node)))
+        return [set_arguments(self.name, *value) for value in values]
 
     def sync_under(self, primary: str) -> Literal["off", "on", "quorum"]:
         """Return the value of ``sync`` in a cluster file that applies while a node is the primary."""

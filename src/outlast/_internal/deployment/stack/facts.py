@@ -107,6 +107,8 @@ def dcs_ports(stack: Stack) -> list[int]:
 def logins(stack: Stack) -> dict[str, tuple[str, str]]:
     """Return the name and password of Patroni's ``superuser``, ``replication`` and ``rewind`` roles."""
     found = {"superuser": ("postgres", "")}
+    for service in running(stack, "pg_autoctl")[:1]:  # initdb names the superuser after the system's user
+        found["superuser"] = (service.unit.get("User", "postgres"), "")
     for local in map(local_config, running(stack, "patroni")[:1]):
         for role in ROLES:
             login = local.login(role)

@@ -5,23 +5,32 @@ Source: pg_auto_failover's documentation, "pg_autoctl set" and "Configuring pg_a
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
 
-from outlast._internal.postgres.editing.editor import ConfigEditor, SettingsChange, untested
+from outlast._internal.deployment.formats.formation import PRIORITY, QUORUM, SYNC_STANDBYS, set_arguments
+from outlast._internal.deployment.pg_autoctl_values import KEEPER_DEFAULTS, MONITOR_DEFAULTS
+from outlast._internal.postgres.editing.editor import ConfigEditor, SettingsChange
 from outlast._internal.systems.pg_auto_failover import settings
-from outlast._internal.systems.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS
 
 
 class AutoctlEditor(ConfigEditor):
-    """Produces the commands that apply a change of settings to pg_auto_failover. It does not edit any files."""
+    """Produces the commands that apply a change of settings to pg_auto_failover. It does not edit any files.
+
+    Args:
+        names: The nodes' names on the monitor, by their names in the cluster file, if they differ.
+    """
+
+    def __init__(self, formation: str = settings.FORMATION, names: Mapping[str, str] | None = None) -> None:
+        self._formation = formation
+        self._names = names or {}
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
         """Return the pg_autoctl commands, and the ALTER SYSTEM statements for the monitor, that apply a change."""
-        steps = _sync_steps(change) if change.changes_sync else []
-        for path, value in change.below("nodes").items():
-            if path[1:] == ("priority",):
-                name = change.after.nodes[int(path[0])].name
-                steps.append(f"pg_autoctl set node candidate-priority --name {name} {value}")
+        steps = [
+            f"On one node, run: pg_autoctl {shlex.join(set_arguments(self._formation, *value))}"
+            for value in self._formation_values(change)
+        ]
         own = change.named("pg_auto_failover").items()
         if commands := [
             f"ALTER SYSTEM SET pgautofailover.{k} = {v};" for k, v in own if k in MONITOR_DEFAULTS
@@ -38,20 +47,22 @@ class AutoctlEditor(ConfigEditor):
             )
             steps.insert(
                 0 if new_s < old_s else len(steps),
-                f"On every node, run {' '.join(commands)} pg_autoctl reload",
+                f"On every node, run: {' '.join(commands)} pg_autoctl reload",
             )
-        return list(map(untested, steps))
+        return steps
 
+    def _formation_values(self, change: SettingsChange) -> Iterator[tuple[str, str, int]]:
+        """Yield the setting, its node or formation, and the new value.
 
-def _sync_steps(change: SettingsChange) -> list[str]:
-    """Return the commands that change the synchronous mode.
-
-    Their order matters, because the monitor rejects a ``number-sync-standbys`` that the quorum cannot
-    satisfy.
-    """
-    number = f"pg_autoctl set formation number-sync-standbys {settings.number_sync_standbys(change.after)}"
-    names = [node.name for node in change.before.nodes if node.role != "read-only"]
-    votes = [f"pg_autoctl set node replication-quorum --name {name}" for name in names]
-    if change.after.sync == "off":
-        return [number, *(f"{vote} false" for vote in votes)]
-    return [*(f"{vote} true" for vote in votes if change.before.sync == "off"), number]
+        The order matters, because the monitor rejects a ``number-sync-standbys`` that the quorum cannot satisfy.
+        """
+        after = change.after
+        names = {node.name: self._names.get(node.name, node.name) for node in after.nodes}
+        if change.changes_sync:
+            yield from ((QUORUM, names[node.name], True) for node in settings.voters(after))
+            yield SYNC_STANDBYS, self._formation, settings.number_sync_standbys(after)
+            if after.sync == "off":
+                yield from ((QUORUM, name, False) for name in names.values())
+        for index, node in enumerate(after.nodes):
+            if ("nodes", index, "priority") in change.settings:
+                yield PRIORITY, names[node.name], settings.priority(node)

@@ -70,6 +70,7 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
     failure_catalog = on_demand(".assessment:KeeperFailures")
     remedy_catalog = on_demand(".assessment:KeeperRemedies")
     replication_mode = on_demand(".assessment:replication_mode")
+    deployed_cluster = on_demand(".deployed:DeployedAutoFailover")
     compose = on_demand(".compose:EXPORT")
     monitoring = on_demand(".monitoring:MONITORING")
 

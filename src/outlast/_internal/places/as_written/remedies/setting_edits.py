@@ -33,9 +33,9 @@ def setting_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[
         (editor, list(dict.fromkeys(map(relative_name, editor.files)))) for editor in cluster.editors()
     ]
     edited = {name for _, names in editors for name in names}
-    for file in (stack.live_settings, *(file for host in stack.hosts for file in host.files.values())):
+    for file in (*stack.shared_files, *(file for host in stack.hosts for file in host.files.values())):
         # Use the content that was tested, even if the file has changed on disk since then.
-        if file and relative_name(file.origin) in edited:
+        if relative_name(file.origin) in edited:
             snapshot.add(relative_name(file.origin), file.written_content)
     first, *others = cluster.specs()
     files = UserFiles(

@@ -6,13 +6,15 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast._internal.deployment.hosts import Stack
-from outlast._internal.deployment.services import running
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.services import SERVER_OWNERS, running
 from outlast._internal.places.as_written.software.upgrade import upgrade_steps
 from outlast._internal.places.as_written.steps import programs, servers
 from outlast._internal.places.as_written.steps.drop_ins import drop_in_steps
 from outlast._internal.places.as_written.steps.file_edits import FileEdit, edits_of, script_steps
 from outlast._internal.places.as_written.steps.owners import is_server_file, owner_of
 from outlast._internal.places.as_written.steps.patroni import PatroniRollout, changed_keys
+from outlast._internal.places.as_written.steps.pg_auto_failover import formation_steps, keeper_steps
 
 _INTRODUCTION: Final = (
     "The diff is of a copy of your files. The next steps make the same change on your hosts. Run them in order, "
@@ -29,16 +31,20 @@ def steps_on_hosts(before: Stack, after: Stack, diffs: Mapping[str, str]) -> lis
     edits = edits_of(before, diffs)
     of_servers = [edit for edit in edits if is_server_file(edit)]
     of_patroni = [edit for edit in edits if (owner := owner_of(edit)) and owner.program == "patroni"]
-    others = [edit for edit in edits if edit not in of_servers and not _is_patroni_config(edit)]
+    others = [edit for edit in edits if edit not in of_servers and not _is_manager_config(edit)]
     patroni = PatroniRollout(before, after, of_patroni, of_servers)
     parameters = patroni.parameters() | _server_parameters(before, after)
     queried = [*(edit.host.name for edit in of_servers), *(host for host, own in parameters.items() if own)]
+    early_keepers, late_keepers = keeper_steps(before, after, edits)
     return [
         _INTRODUCTION,
         *script_steps(edits),
         *servers.function_steps(before, queried),
         *patroni.preparation(),
+        *early_keepers,
         *servers.edit_steps(before, of_servers),
+        *late_keepers,
+        *formation_steps(before, after),
         *programs.edit_steps(before, others),
         *drop_in_steps(after, diffs),
         *patroni.changes(),
@@ -47,21 +53,21 @@ def steps_on_hosts(before: Stack, after: Stack, diffs: Mapping[str, str]) -> lis
     ]
 
 
-def _is_patroni_config(edit: FileEdit) -> bool:
+def _is_manager_config(edit: FileEdit) -> bool:
     owner = owner_of(edit)
-    return bool(owner and owner.program == "patroni" and owner.config == edit.stack_path)
+    return bool(owner and owner.program in SERVER_OWNERS and owner.config == edit.stack_path)
 
 
 def _server_parameters(before: Stack, after: Stack) -> dict[str, dict[str, object]]:
     """Return the parameters that change on the servers that Patroni does not manage, by host."""
-    managed = {service.host.name for service in running(after, "patroni")}
-    old = {service.host.name: service.settings() for service in running(before, "postgres")}
+    old, changed = _parameters_by_host(before), {}
+    for host, new in _parameters_by_host(after).items():
+        changed[host] = {name: value for name, value in new.items() if old.get(host, {}).get(name) != value}
+    return changed
+
+
+def _parameters_by_host(stack: Stack) -> dict[str, dict[str, object]]:
     return {
-        service.host.name: {
-            path[0]: value
-            for path, value in changed_keys(old.get(service.host.name, {}), service.settings()).items()
-            if value is not None
-        }
-        for service in running(after, "postgres")
-        if service.host.name not in managed
+        host: {name: at.value for name, at in server.parameters.entries.items()}
+        for host, server in Deployment.of(stack).servers_with_monitor.items()
     }

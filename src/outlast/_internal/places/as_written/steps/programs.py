@@ -8,7 +8,7 @@ from itertools import pairwise
 from typing import Final
 
 from outlast._internal.deployment.hosts import Stack
-from outlast._internal.deployment.services import HostService, running
+from outlast._internal.deployment.services import SERVERS, HostService, running
 from outlast._internal.deployment.stack.facts import host_facts
 from outlast._internal.places.as_written.steps.file_edits import FileEdit, edit_command
 from outlast._internal.places.as_written.steps.owners import changes_process, is_unit_file, owner_of
@@ -63,10 +63,10 @@ def _runs(service: HostService) -> list[str]:
 def _verb(edits: Sequence[FileEdit]) -> str:
     """Return "restart" or "reload", whichever applies a service's edits.
 
-    Return "" if neither is needed, or if the service is unknown, Patroni or PostgreSQL.
+    Return "" if neither is needed, or if the service is unknown or runs PostgreSQL.
     """
     owner, settings = owner_of(edits[0]), [edit for edit in edits if not is_unit_file(edit)]
-    if owner is None or owner.program in ("patroni", "postgres"):
+    if owner is None or owner.program in SERVERS:
         return ""
     if any(map(changes_process, edits)):
         return "restart"

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import posixpath
 import shlex
 from collections.abc import Mapping, Sequence
 from typing import Final
 
 from outlast._internal.deployment.hosts import Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
 from outlast._internal.deployment.services import running, services_of
 from outlast._internal.deployment.stack.facts import host_facts, is_on, logins
 from outlast._internal.places.as_written.steps.file_edits import FileEdit, edit_command
@@ -57,6 +59,10 @@ def _sql(stack: Stack, host: StackHost) -> str:
         cluster = Deployment.of(stack).patroni
         sockets = cluster.parameters_on(service)["unix_socket_directories"].text
         directory = cluster.members[host.name].postgresql(cluster.dynamic)["bin_dir"].text
+    elif service := services.get("pg_autoctl"):
+        node = AutoctlNode.of(service)
+        sockets = node.server.parameters["unix_socket_directories"].text
+        directory = posixpath.dirname(node["postgresql.pg_ctl"].text)
     else:
         service, directory = services["postgres"], ""
         sockets = service.settings().get("unix_socket_directories", "")
@@ -87,6 +93,7 @@ def edit_steps(stack: Stack, edits: Sequence[FileEdit]) -> list[str]:
     steps += host_steps(
         "Edit PostgreSQL's files, let it check them, and reload it.",
         {host: [*lines, "is_true 'pg_reload_conf()'"] for host, lines in commands.items()},
+        is_tested=True,
     )
     if STANDBY_NAMES in keys:
         confirms = "current_setting('synchronous_standby_names') = '' OR pg_is_in_recovery() OR EXISTS ("
@@ -101,7 +108,7 @@ def edit_steps(stack: Stack, edits: Sequence[FileEdit]) -> list[str]:
 def _restart_steps(stack: Stack, hosts: Sequence[str]) -> list[str]:
     servers = [
         service
-        for service in running(stack, "postgres")
+        for service in running(stack, "postgres", "pg_autoctl")
         if service.host.name in hosts and service.unit.all("ExecStart")
     ]
     repmgr = {
@@ -130,6 +137,8 @@ def _restart_steps(stack: Stack, hosts: Sequence[str]) -> list[str]:
             "fi",
         ]
     warning = " Pgpool-II may take the restart for a failure." if running(stack, "pgpool") else ""
+    if running(stack, "pg_autoctl"):
+        warning += " The monitor may take the restart for a failure."
     return [
         *host_steps(f"Restart each standby in turn. This skips the primary.{warning}", standbys),
         *host_steps(

@@ -1,0 +1,68 @@
+"""Generates the shell commands ("steps") that change a running pg_auto_failover cluster's keepers and formation."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from typing import Final
+
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
+from outlast._internal.places.as_written.steps.file_edits import FileEdit, edit_command
+from outlast._internal.places.as_written.steps.shell import WAIT_S, host_steps
+
+_LOCATIONS: Final = ("HOME", "PGPASSFILE", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_RUNTIME_DIR")
+"""The variables by which pg_autoctl finds its files."""
+
+
+def keeper_steps(before: Stack, after: Stack, edits: Sequence[FileEdit]) -> tuple[list[str], list[str]]:
+    """Return the steps that edit pg_autoctl.cfg: those to run before the monitor's change, and those after it.
+
+    An isolated primary must demote itself before the monitor replaces it, even halfway through the steps. So a node
+    comes first if its ``network_partition_timeout`` gets shorter.
+    """
+    key = "network_partition_timeout"
+    new_s = {node.name: node.timeouts[key] for node in Deployment.of(after).keepers}
+    early: dict[str, list[str]] = {}
+    late: dict[str, list[str]] = {}
+    for node in Deployment.of(before).keepers:
+        for edit in edits:
+            if (edit.host.name, edit.stack_path) == (node.settings.host, node.service.config):
+                commands = early if new_s[node.name] < node.timeouts[key] else late
+                check = _autoctl(node, "config", "get", f"timeout.{key}")
+                commands[edit.host.name] = [*edit_command(edit, check), _reload(node)]
+    text = "Edit pg_autoctl.cfg, and reload pg_autoctl."
+    return host_steps(text, early, is_tested=True), host_steps(text, late, is_tested=True)
+
+
+def formation_steps(before: Stack, after: Stack) -> list[str]:
+    """Return the step that changes the settings in the monitor's database, if any of them change."""
+    old, new = Deployment.of(before), Deployment.of(after)
+    if not (changes := old.formation.commands_to_reach(new.formation)):
+        return []
+    node = old.keepers[0]
+    lines = [shlex.join(_autoctl(node, *arguments)) for arguments in changes]
+    text = "Change the formation. Each command waits until the primary has applied it."
+    return host_steps(text, {node.settings.host: lines}, is_tested=True)
+
+
+def _reload(node: AutoctlNode) -> str:
+    unit = node.service.unit
+    if unit.all("ExecReload") and node.service.has_own_unit:
+        return shlex.join(["systemctl", "reload", unit.name])
+    return shlex.join(_autoctl(node, "reload"))
+
+
+def _autoctl(node: AutoctlNode, *arguments: str) -> list[str]:
+    """Return the command with which root runs a node's pg_autoctl. It must not inherit root's runtime directory."""
+    service = node.service
+    variables = service.unit.environment(service.host.text)
+    is_stated = service.has_own_unit and service.argv[0].endswith("/pg_autoctl")
+    return [
+        *("timeout", str(WAIT_S), "runuser", "-u", service.unit.get("User", "postgres"), "--"),
+        *("env", "-C", "/", "-u", "XDG_RUNTIME_DIR", f"PGDATA={node.pgdata}"),
+        *(f"{name}={variables[name]}" for name in _LOCATIONS if name in variables),
+        service.argv[0] if is_stated else "pg_autoctl",
+        *arguments,
+    ]
