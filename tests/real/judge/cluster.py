@@ -22,6 +22,7 @@ PASSWORDS = (
     "API_PASSWORD",
     "BACKUP_PASSWORD",
     "ETCD_TOKEN",
+    "MONITOR_PASSWORD",
     "REPLICATION_PASSWORD",
     "STATISTICS_PASSWORD",
     "SUPERUSER_PASSWORD",
@@ -38,7 +39,9 @@ class RealCluster(ABC):
         secrets: Everything that must not appear in a collected copy, by name.
     """
 
+    hosts: tuple[str, ...] = HOSTS
     scripts: tuple[str, ...]
+    switchover_command: str
 
     def __init__(self, site: Site) -> None:
         self.site = site
@@ -62,12 +65,12 @@ class RealCluster(ABC):
     @abstractmethod
     def start_manager(self, host: str) -> None: ...
 
-    def configure(self, **more: str) -> None:
+    def configure(self, hosts: tuple[str, ...] = HOSTS, **more: str) -> None:
         variables = {**self.secrets, **more, "ADMIN_KEY": (self.site.directory / "key.pub").read_text()}
         script = "".join(f"{name}={shlex.quote(value.strip())}\n" for name, value in variables.items())
         script += "".join((LAYOUTS / name).read_text() for name in ("base.sh", *self.scripts))
         ioctl = (MACHINES / "softdog_ioctl.py").read_text()
-        for host in HOSTS:
+        for host in hosts:
             self.site.wait_for_boot(host)
             self.site.run(host, "cat > /opt/softdog.py", (MACHINES / "softdog.py").read_text())
             self.site.run(host, "cat >> /etc/python3.11/sitecustomize.py", ioctl)
@@ -78,7 +81,8 @@ class RealCluster(ABC):
             FIRST,
             f"""
             create role app login password '{self.secrets["APP_PASSWORD"]}' in role pg_read_all_stats;
-            create database shop owner app;
+            select 'create database shop' where not exists (select from pg_database where datname = 'shop') \\gexec
+            alter database shop owner to app;
             \\connect shop
             set role app;
             create table orders (id text primary key);

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from judge.failures import Failure
-from judge.site import HOSTS, Site
+from judge.site import Site
 from judge.trial import Outcome
 
 PROGRAM = Path(sys.executable).with_name("outlast")
@@ -83,7 +83,7 @@ class OutlastCommand:
     def collect(self, site: Site, name: str) -> Path:
         """Collect a site from the administrator's machine, and return the copy."""
         options = ("--sudo", "--ssh-config", site.directory / "ssh_config", "--out", name)
-        reply = self.run("collect", *HOSTS, *options, prefix=site.command("desk"))
+        reply = self.run("collect", *site.hosts, *options, prefix=site.command("desk"))
         assert reply.code == 0, reply.json
         return self.directory / name
 

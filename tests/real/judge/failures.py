@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from judge.cluster import FIRST, STANDBYS
+from judge.pg_auto_failover import MONITOR
 from judge.repmgr import REPMGR, rejoin_command
 
 START_S = 4
@@ -156,8 +157,25 @@ def repmgr_failures(away_s: float) -> dict[str, Failure]:
     )
 
 
+def pg_auto_failover_failures(away_s: float) -> dict[str, Failure]:
+    """Return pg_auto_failover's failures. systemd restarts a killed pg_autoctl."""
+    stop, start = (f"systemctl {verb} pgautofailover" for verb in ("stop", "start"))
+    return _by_name(
+        Failure("power-off", (Step("host_power_off", heal_s=away_s),)),
+        Failure("partition", (Step("net_partition", heal_s=away_s),), pinned=True),
+        Failure("kill-manager", (Step("process_kill", heal_s=15, process="manager"),), pinned=True),
+        Failure("kill-postgres", (Step("process_kill", heal_s=15, process="postgres"),)),
+        Failure(
+            "stop-manager", (Step("command", command=stop), Step("command", START_S + away_s, command=start))
+        ),
+        Failure("monitor-off", (Step("host_power_off", host=MONITOR, heal_s=20),)),
+        Failure("switchover", (Step("switchover"),)),
+    )
+
+
 FAILURES = {
     "debian": patroni_failures("patroni@15-main", away_s=48),
     "plain": patroni_failures("patroni", away_s=38) | path_failures(),
     "repmgr": repmgr_failures(away_s=35),
+    "pgaf": pg_auto_failover_failures(away_s=42),
 }

@@ -11,6 +11,7 @@ from pathlib import Path
 from judge.cluster import RealCluster
 from judge.command import OutlastCommand
 from judge.patroni import DebianCluster, HardenedCluster, PlainCluster
+from judge.pg_auto_failover import AutoFailoverCluster
 from judge.repmgr import RepmgrCluster
 from judge.site import new_site
 from judge.traces import snapshot
@@ -20,6 +21,7 @@ CLUSTERS = {
     "plain": PlainCluster,
     "hardened": HardenedCluster,
     "repmgr": RepmgrCluster,
+    "pgaf": AutoFailoverCluster,
 }
 
 
@@ -42,7 +44,7 @@ class Production:
 
 @contextmanager
 def new_production(layout: str, directory: Path) -> Iterator[Production]:
-    with new_site() as site:
+    with new_site(CLUSTERS[layout].hosts) as site:
         cluster = CLUSTERS[layout](site)
         cluster.build()
         yield collected(cluster, OutlastCommand(directory))

@@ -21,6 +21,7 @@ class PatroniCluster(RealCluster):
     """Patroni with etcd, PgBouncer, HAProxy and keepalived on each machine."""
 
     unit: str
+    switchover_command = "patronictl switchover --force"
 
     def build(self) -> None:
         self.configure()

@@ -1,4 +1,4 @@
-"""Three machines and their network. machines/site does the work."""
+"""The machines and their network. machines/site does the work."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import ctypes
 import os
 import subprocess
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -14,6 +14,7 @@ from judge.waiting import until_ready
 
 MACHINES = Path(__file__).parents[1] / "machines"
 HOSTS = ("db1", "db2", "db3")
+"""The machines of the database nodes. A layout may have others too."""
 ADDRESSES = {"db-vip": "192.0.2.10", "db1": "192.0.2.11", "db2": "192.0.2.12", "db3": "192.0.2.13"}
 IMAGE = Path(os.environ.get("REAL_IMAGE") or Path.home() / ".cache/outlast-tests/real-image")
 CLONE_NEWNET = 0x40000000
@@ -26,8 +27,9 @@ class CommandFailed(Exception):
 class Site:
     """The machines whose disks are in a directory."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, hosts: Sequence[str]) -> None:
         self.directory = directory
+        self.hosts = hosts
 
     def command(self, *arguments: str) -> list[str]:
         return [str(MACHINES / "site"), str(self.directory), *arguments]
@@ -85,13 +87,13 @@ def _enter_network(descriptor: int) -> None:
 
 
 @contextmanager
-def new_site() -> Iterator[Site]:
-    """Boot three machines. A separate process removes them when this one ends, however it ends."""
+def new_site(hosts: Sequence[str] = HOSTS) -> Iterator[Site]:
+    """Boot the machines. A separate process removes them when this one ends, however it ends."""
     subprocess.run([MACHINES / "image", IMAGE], check=True)
-    site = Site(Path(tempfile.mkdtemp(prefix="real-site-", dir="/var/tmp")))
+    site = Site(Path(tempfile.mkdtemp(prefix="real-site-", dir="/var/tmp")), hosts)
     guard = subprocess.Popen(site.command("guard"), stdin=subprocess.PIPE, start_new_session=True)
     try:
-        create = ["flock", "--close", site.directory, *site.command("create", str(IMAGE))]
+        create = ["flock", "--close", site.directory, *site.command("create", str(IMAGE), *hosts)]
         subprocess.run(create, check=True, timeout=400, umask=0o022)
         yield site
     finally:

@@ -9,14 +9,14 @@ from contextlib import AbstractContextManager, contextmanager
 from judge.command import Invocation, Reply
 from judge.failures import Failure
 from judge.layouts import Production
-from judge.site import HOSTS
 from judge.waiting import until_ready
 
 NAME = "staging"
 CONFIGURATION = """
 find /etc -type f ! -name 'postgresql.conf*' ! -name '*.backup' -exec md5sum {} + | sort
-curl -s http://$(hostname):8008/config
-systemctl is-active patroni patroni@15-main etcd haproxy keepalived pgbouncer || :
+curl -s http://$(hostname):8008/config || :
+find ~postgres -name pg_autoctl.cfg -exec md5sum {} +
+systemctl is-active patroni patroni@15-main etcd haproxy keepalived pgbouncer pgautofailover || :
 nft list ruleset
 """
 
@@ -43,7 +43,7 @@ class Staging:
         """Attach the cluster with the permission ``load`` and some others, and return what Outlast found."""
         access = ("--sudo", "--ssh-config", str(self.site.directory / "ssh_config"))
         allowed = ",".join(("load", *grants))
-        reply = self.run("attach", f"ssh://{','.join(HOSTS)}", *access, "--name", NAME, "--allow", allowed)
+        reply = self.run("attach", f"ssh://{','.join(self.site.hosts)}", *access, "--name", NAME, "--allow", allowed)
         assert reply.code == 0, reply.json
         return reply.json
 
@@ -61,10 +61,10 @@ class Staging:
             self.site.run(host, undo)
 
     def configuration(self) -> dict[str, str]:
-        return {host: self.site.run(host, CONFIGURATION) for host in HOSTS}
+        return {host: self.site.run(host, CONFIGURATION) for host in self.site.hosts}
 
     def filtered_hosts(self) -> list[str]:
-        return [host for host in HOSTS if "outlast" in self.site.run(host, "nft list tables")]
+        return [host for host in self.site.hosts if "outlast" in self.site.run(host, "nft list tables")]
 
     def wait_for_fault(self) -> None:
         until_ready(lambda: "" if self.filtered_hosts() else "no host drops packets", "a fault", 400)

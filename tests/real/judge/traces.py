@@ -8,22 +8,24 @@ from pathlib import Path
 from judge.cluster import RealCluster
 from judge.site import HOSTS
 
-BUSY = ("var/log", "var/lib/etcd", "var/lib/postgresql/15/main", "var/lib/systemd")
+BUSY = ("var/log", "var/lib/etcd", "var/lib/postgresql/15/main", "var/lib/postgresql/.local", "var/lib/systemd")
 """The directories that a running cluster writes to by itself. Its settings among them are read with SQL."""
 
 STATE = """
-systemctl show --property=Id,InvocationID,NRestarts 'patroni*' 'postgresql*' etcd haproxy keepalived pgbouncer repmgrd |
-  paste - - - -
+systemctl show --property=Id,InvocationID,NRestarts 'patroni*' 'postgresql*' etcd haproxy keepalived pgbouncer repmgrd \
+  pgautofailover | paste - - - -
 find /tmp /var/tmp /dev -maxdepth 1 ! -name pgbackrest ! -name 'systemd-private-*'
 nft list ruleset
 """
-CATALOG = r"""
+CATALOG = """
 select rolname, md5(r::text) from pg_authid r;
 select datname from pg_database;
 select slot_name from pg_replication_slots;
 select s::text from pg_db_role_setting s;
 select name, md5(setting) from pg_file_settings;
 select pg_postmaster_start_time();
+"""
+APPLICATION = r"""
 \connect shop
 select (select count(*) from pg_class), (select count(*) from pg_proc), (select count(*) from orders);
 """
@@ -32,9 +34,10 @@ select (select count(*) from pg_class), (select count(*) from pg_proc), (select 
 def snapshot(cluster: RealCluster) -> set[str]:
     """Return one line for each file, service and database object of each host."""
     lines = set()
-    for host in HOSTS:
+    for host in cluster.hosts:
         lines |= {f"{host}: {line}" for line in _written_files(cluster.site.directory / host / "disk")}
-        state = f"{cluster.site.run(host, STATE)}\n{cluster.sql(host, CATALOG)}"
+        queries = CATALOG + APPLICATION if host in HOSTS else CATALOG
+        state = f"{cluster.site.run(host, STATE)}\n{cluster.sql(host, queries)}"
         lines |= {f"{host}: {line}" for line in state.splitlines()}
     return lines
 

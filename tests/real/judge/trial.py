@@ -84,7 +84,7 @@ def _inject(cluster: RealCluster, step: Step) -> None:
         case "host_shutdown", _:
             cluster.site.reboot(step.host)
         case "switchover", _:
-            cluster.site.run(step.host, "patronictl switchover --force")
+            cluster.site.run(step.host, cluster.switchover_command)
         case "command", _:
             cluster.site.run(step.host, step.command)
         case _:

@@ -24,7 +24,7 @@ _NEVER: Final = re.compile(
     r"/(dev|proc|sys|run|tmp|var/(run|log|tmp)|usr/share/(doc|man)|(etc|usr/lib)/outlast|etc/(ssh|init\.d|sudoers\.d))/.*"
     r"|/etc/(g?shadow-?|passwd|group|sudoers|hosts|hostname|profile|os-release|resolv\.conf|nsswitch\.conf)"
     r"|.*/bin/(patroni(ctl)?|python[\d.]*|etcd(ctl)?|consul|vip-manager|sudo|systemctl"
-    r"|postgres|psql|initdb|pg_ctl|zk\w+\.sh)|/usr/lib/postgresql/.*"
+    r"|postgres|psql|initdb|pg_ctl|pg_autoctl|zk\w+\.sh)|/usr/lib/postgresql/.*"
     r"|.*/\.(ssh|aws|gnupg|git)/.*|.*(~|\.(key|pem|crt|cer|crl|csr|log|pid|bak|backup|old|orig|rpm\w+|dpkg-\w+))"
 )
 """Matches the paths that are never copied: runtime state, key files, backups, and programs that a lab supplies."""
@@ -45,7 +45,7 @@ _INCLUDE: Final = re.compile(
     r"(?m)(?:^[ \t]*(?:[%!]?include\w*|source|\.|EnvironmentFile|pool_passwd|(?:auth|hba|ident)\w*_file)"
     r"|-config-dir)[ \t=]+['\"-]?([\w./*@-]+)"
 )
-_DATA: Final = re.compile(r"(?:PGDATA|data_dir(?:ectory)?|config_dir|dataDir| -D)[ =:]+['\"]?(/[\w./-]+)")
+_DATA: Final = re.compile(r"(?:PGDATA|pgdata|data_dir(?:ectory)?|config_dir|dataDir| -D)[ =:]+['\"]?(/[\w./-]+)")
 _KEPT_BY_PATRONI: Final = ("postgresql.base.conf", "postgresql.auto.conf", "pg_hba.conf", "pg_ident.conf")
 _IN_DATA: Final = ("postgresql.conf", *_KEPT_BY_PATRONI, "myid")
 
@@ -81,6 +81,11 @@ class CollectedHost:
     def name(self) -> str:
         """The host's short name."""
         return self.live.facts.name
+
+    @property
+    def runs_primary(self) -> bool:
+        """Whether the host's processes are those of a primary, and its facts do not contradict that."""
+        return "primary" in self.facts and not (self.live.facts.is_witness or self.live.facts.is_standby)
 
     async def read(self) -> None:
         """Copy the files that the observed services use. Raises HostError, or ConfigError for a malformed file."""
@@ -249,7 +254,11 @@ class CollectedHost:
         if any("pgbackrest" in uncommented(text) for text in (live, *self.files.values())):
             await self._copy(_companions(["pgbackrest"], listed))
         await self._follow_all()
-        if not any(service.program == "postgres" and service.config in self._in_data for service in services):
+        is_configured_in_data = any(
+            service.program == "pg_autoctl" or (service.program == "postgres" and service.config in self._in_data)
+            for service in services
+        )
+        if not is_configured_in_data:
             # Drop files in a data directory, which must start empty in the lab.
             for path in sorted(self._in_data):
                 text = self.files.pop(path, "")

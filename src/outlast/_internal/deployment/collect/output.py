@@ -22,7 +22,8 @@ from outlast._internal.deployment.collect.host import CollectedHost
 from outlast._internal.deployment.collect.passwords import Passwords
 from outlast._internal.deployment.facts.model import FACTS_FILE, ClusterFacts, dump_facts
 from outlast._internal.deployment.facts.observe import observe, survey_hosts, together
-from outlast._internal.deployment.hosts import LIVE_SETTINGS
+from outlast._internal.deployment.formats.pg_autoctl import CONFIG_NAME
+from outlast._internal.deployment.hosts import FORMATION_FILE, LIVE_SETTINGS
 from outlast._internal.deployment.loose.saving import DIFFERENCES
 from outlast._internal.deployment.remote import encoded, shared_connections
 from outlast._internal.deployment.stack.directory import read_directory
@@ -57,8 +58,20 @@ async def _read(accesses: Sequence[MachineAccess]) -> tuple[list[CollectedHost],
     observed = await observe(surveyed)
     hosts = [CollectedHost(live) for live in surveyed]
     await together(host.read() for host in hosts)
-    # Put the primary first. A repmgr witness also reports itself as a primary, so prefer a host with a WAL sender.
-    return sorted(hosts, key=lambda host: ("primary" not in host.facts, "sender" not in host.facts)), observed
+    return sorted(hosts, key=_primary_first), observed
+
+
+def _primary_first(host: CollectedHost) -> tuple[bool, bool]:
+    """Return a host's sort key. A witness whose manager is down looks like a primary, but has no WAL sender."""
+    return not host.runs_primary, "sender" not in host.facts
+
+
+def _write_formation(hosts: Sequence[CollectedHost], top: Path) -> None:
+    """Write the settings that pg_auto_failover's monitor keeps in its database, or record that they are missing."""
+    if formation := next((host.live.formation for host in hosts if host.live.formation), ""):
+        write_private(top / FORMATION_FILE, f"{formation}\n")
+    elif any(path.endswith(f"/{CONFIG_NAME}") for host in hosts for path in host.files):
+        hosts[0].lacking.append(f"the formation's settings (pg_autoctl show settings --json > {FORMATION_FILE})")
 
 
 def _as_yaml(settings: str) -> str:
@@ -90,6 +103,7 @@ async def _write(hosts: Sequence[CollectedHost], observed: ClusterFacts, top: Pa
             write_private(target, encoded(text), mode=0o700 if path in host.executables else 0o600)
     if live:
         write_private(top / LIVE_SETTINGS, encoded(passwords.replaced(LIVE_SETTINGS, live) + "\n"))
+    _write_formation(hosts, top)
     versions = [
         f"{host.name} {name}: {text.strip()}\n" for host in hosts for name, text in host.versions.items()
     ]
@@ -115,6 +129,6 @@ async def _write(hosts: Sequence[CollectedHost], observed: ClusterFacts, top: Pa
             "".join(f"{json.dumps(difference.to_document())}\n" for difference in lacking)
         )
         notes += described(lacking)
-    if "primary" not in hosts[0].facts:
+    if not hosts[0].runs_primary:
         notes.append("no running primary was found: list it first in the hosts file")
     return notes

@@ -37,6 +37,7 @@ ps -A -o args= | grep -q '^postgres: .*wal *sender' && record fact sender
 list /etc/patroni* /etc/etcd* /etc/consul* /etc/zookeeper/conf /etc/postgresql /etc/repmgr* /etc/pgpool* /etc/confd \
   /etc/pgbouncer /etc/haproxy /etc/keepalived /etc/vip-manager* /etc/pgbackrest* /etc/sysctl.d /etc/sysctl.conf \
   /etc/default/vip-manager* /etc/default/etcd /etc/default/repmgrd /etc/first-boot.sh /var/lib/zookeeper/myid
+for home in $(grep '^postgres:' /etc/passwd | cut -d: -f6); do list "$home/.config/pg_autoctl"; done
 if command -v unattended-upgrade >/dev/null && systemctl is-enabled apt-daily-upgrade.timer >/dev/null; then
   for path in /etc/apt/apt.conf.d/* /etc/needrestart/*.conf /etc/needrestart/conf.d/*.conf; do
     # Other files of APT can hold a proxy's password.

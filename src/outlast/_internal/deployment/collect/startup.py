@@ -8,8 +8,9 @@ from typing import Final
 
 from outlast._internal.deployment.facts.model import UnitFact
 from outlast._internal.deployment.facts.services import LiveHost, LiveService
+from outlast._internal.deployment.services import SERVER_OWNERS
 
-_DEFAULT_UNITS: Final = {"pgpool": "pgpool2"}
+_DEFAULT_UNITS: Final = {"pgpool": "pgpool2", "pg_autoctl": "pgautofailover"}
 _OWN_POSTGRES: Final = "postgresql-by-hand"
 
 
@@ -57,13 +58,13 @@ def startup_of(host: LiveHost) -> Startup:
 def _lacks_unit(host: LiveHost, service: LiveService) -> bool:
     """Return whether a program was started outside its unit, as with ``pg_ctl start`` or ``repmgrd -d``."""
     program = service.fact.program
-    if program == "postgres" and host.facts.runs("patroni"):
+    if program == "postgres" and host.facts.runs(*SERVER_OWNERS):
         return False
     if program == "postgres" and any(
-        unit.program == "patroni" and unit.is_enabled and unit.state in ("stopped", "failed")
+        unit.program in SERVER_OWNERS and unit.is_enabled and unit.state in ("stopped", "failed")
         for unit in host.facts.units
     ):
-        # Patroni started this server and then died. In a lab, only Patroni can create the server's data directory,
+        # The manager started this server and then died. In a lab, only the manager can create the data directory,
         # so a separate unit could not start the server.
         return False
     return not any(unit.program == program and unit.state == "running" for unit in host.facts.units)

@@ -8,8 +8,9 @@ from typing import Final
 from outlast._internal.deployment.facts import drift
 from outlast._internal.deployment.facts.model import WITHOUT_RELOAD, ObservedHost, RoleSetting, ServerFact
 from outlast._internal.deployment.facts.problem import FactProblem
+from outlast._internal.deployment.services import SERVER_OWNERS
 
-MANAGERS: Final = ("patroni", "repmgrd", "pgpool")
+MANAGERS: Final = ("patroni", "repmgrd", "pg_autoctl", "pgpool")
 FREE_BYTES_MIN: Final = 64 << 20
 """The free disk space that a server needs, because a promotion writes new WAL segments and a checkpoint."""
 RETAINED_BYTES_MAX: Final = 1 << 30
@@ -50,7 +51,7 @@ def _services(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[Fac
     }
     for program, unit in idle.items():
         is_stopped = unit.state != "exited"
-        if program == "postgres" and (manager == "patroni" or not is_stopped):
+        if program == "postgres" and (manager in SERVER_OWNERS or not is_stopped):
             continue
         words = {"unit": unit.name, "state": "failed" if unit.state == "failed" else "stopped"}
         is_used_elsewhere = any(node.runs(program) for node in hosts)
@@ -62,14 +63,14 @@ def _services(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[Fac
         elif is_stopped:
             yield FactProblem("service-unused", host.name, words)
     if (
-        manager in ("patroni", "repmgrd")
+        manager in (*SERVER_OWNERS, "repmgrd")
         and manager not in idle
         and host.runs("postgres")
         and not host.runs(manager)
     ):
         yield FactProblem("manager-absent", host.name, {"program": manager})
-    if host.runs("patroni") and host.processes and not host.runs("postgres"):
-        yield FactProblem("server-stopped", host.name)
+    if host.runs(*SERVER_OWNERS) and host.processes and not host.runs("postgres"):
+        yield FactProblem("server-stopped", host.name, {"program": manager})
     for process in host.processes:
         if process.is_suspended:
             yield FactProblem("process-suspended", host.name, {"program": process.program})
@@ -154,6 +155,8 @@ def _manager(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[Fac
     if manager.is_paused and (manager.name == "repmgr" or host.is_primary):
         command = "patronictl resume" if manager.name == "patroni" else "repmgr service unpause"
         yield FactProblem("manager-paused", host.name, {"manager": manager.name, "command": command})
+    if host.is_standby and manager.state not in ("", "secondary"):
+        yield FactProblem("standby-not-secondary", host.name, {"state": manager.state})
     if manager.dcs_silent_s is not None:
         yield FactProblem("dcs-unreachable", host.name, {"seconds": manager.dcs_silent_s})
     if manager.lacks_sync_standby and host.is_primary:
@@ -172,7 +175,8 @@ def _server(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactP
     if server.is_standby and not server.is_receiving:
         yield FactProblem("standby-not-streaming", host.name)
     is_barred = host.manager is not None and bool(host.manager.barred_by)
-    if server.settings.get("default_transaction_read_only") == "on" and not is_barred:
+    is_reset = server.is_standby and host.runs("pg_autoctl")  # which turns the setting off in a promotion
+    if server.settings.get("default_transaction_read_only") == "on" and not (is_barred or is_reset):
         yield FactProblem("read-only-by-default", host.name)
     if server.is_replay_paused:
         yield FactProblem("replay-paused", host.name)
@@ -226,7 +230,7 @@ def _durability(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[F
     for database, value in host.pooler_commit_modes.items():
         if weakens_commits(value, is_synchronous=is_synchronous):
             yield FactProblem("pooler-not-durable", host.name, {"database": database, "value": value})
-    if (server := host.server) is None or (host.manager and host.manager.is_witness):
+    if (server := host.server) is None or host.is_witness:
         return
     for name, value in server.settings.items():
         is_weak = name == "synchronous_commit" and weakens_commits(value, is_synchronous=is_synchronous)

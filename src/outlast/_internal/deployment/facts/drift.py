@@ -66,7 +66,7 @@ def _membership(host: ObservedHost, server: ServerFact, primary: ObservedHost) -
         return
     if host.member_name and host.member_name not in manager.members:
         yield FactProblem("not-a-member", host.name, {"member": host.member_name})
-    if server.altered_standby_names is not None:
+    if manager.name == "patroni" and server.altered_standby_names is not None:
         others = {member.lower() for member in manager.members if member != host.member_name}
         listed = _standby_names(server.altered_standby_names)
         if manager.is_synchronous or (listed and not listed & {"*", *others}):
@@ -155,13 +155,15 @@ def _client_rules(
     """Find the clients that the primary's pg_hba.conf admits, and a standby's does not."""
     if not server.hba or server.hba == primary.hba:
         return
-    # The loop skips the rules for the nodes' own addresses. A node need not list itself, so those rules may differ
-    # between nodes. A separate check tries the logins between the nodes.
+    # The loop skips the rules for the nodes' names and addresses. A node need not list itself, so those rules may
+    # differ between nodes. A separate check tries the logins between the nodes.
     between_nodes = {f"{address}/32" for host in hosts for address in host.own_addresses}
+    between_nodes.update(host.name for host in hosts)
     clients = [*primary.client_addresses, *(["127.0.0.1"] if standby.runs("pgbouncer") else [])]
     primary_rules, standby_rules = list(map(_rule_of, primary.hba)), list(map(_rule_of, server.hba))
     for fact, rule in zip(primary.hba, primary_rules, strict=True):
-        if fact.source in between_nodes or rule.databases == [REPLICATION]:
+        is_between_nodes = not between_nodes.isdisjoint((fact.source, fact.source.partition(".")[0]))
+        if is_between_nodes or rule.databases == [REPLICATION]:
             continue
         if _admits(primary_rules, fact) and not _admits(standby_rules, fact):
             is_used = any(client == fact.source or rule.covers_address(client) for client in clients)

@@ -43,7 +43,7 @@ class PeerLogin:
     """
 
     service: LiveService
-    purpose: Literal["replication", "rewind", "repmgr"]
+    purpose: Literal["replication", "rewind", "repmgr", "monitoring"]
     options: Mapping[str, str]
 
 

@@ -141,7 +141,7 @@ class LoginFact:
     """
 
     host: str
-    purpose: Literal["replication", "rewind", "repmgr"]
+    purpose: Literal["replication", "rewind", "repmgr", "monitoring"]
     role: str
     error: str = ""
 
@@ -307,20 +307,23 @@ class AuthFunction:
 
 @dataclass(slots=True)
 class ManagerFact:
-    """What Patroni or repmgr reports about one node.
+    """What a cluster manager reports about one node.
 
     Attributes:
+        is_witness: Whether the server holds none of the data, as repmgr's witness or pg_auto_failover's monitor.
         barred_by: Why the node is never promoted, such as a Patroni tag or a repmgr priority of 0. It is "" if
             the manager reports no such reason.
         dcs_silent_s: How long ago Patroni last reached the DCS, if that is longer than ``ttl``.
         lacks_sync_standby: Whether Patroni is in synchronous mode while the DCS names no synchronous standby.
             False for a single node and for a standby cluster.
-        members: The names of Patroni's members in the DCS.
+        members: The names of Patroni's members in the DCS, or of the nodes in a pg_auto_failover group.
         locations: The ``location`` that each active node has registered with repmgr, by node name.
         sync_members: The members that the DCS lists as synchronous.
+        state: The state that pg_auto_failover's monitor has assigned to the node.
+        scope: The node's ``FORMATION/GROUP`` on that monitor. ``other_scopes`` lists the monitor's other groups.
     """
 
-    name: Literal["patroni", "repmgr"]
+    name: Literal["patroni", "repmgr", "pg_auto_failover"]
     is_paused: bool = False
     is_witness: bool = False
     barred_by: str = ""
@@ -332,6 +335,9 @@ class ManagerFact:
     members: list[str] = field(default_factory=list)
     sync_members: list[str] = field(default_factory=list)
     locations: dict[str, str] = field(default_factory=dict)
+    state: str = ""
+    scope: str = ""
+    other_scopes: list[str] = field(default_factory=list)
 
 
 @dataclass(slots=True)
@@ -391,7 +397,7 @@ class ObservedHost:
         faulted_instances: keepalived's VRRP instances that are in the FAULT state, and so cannot take their virtual
             address. Empty if a check tests the node's role, which makes FAULT normal.
         unlogged_table: The name of one unlogged table on the primary, or "".
-        member_name: The node's name in Patroni or repmgr, or "".
+        member_name: The node's name in its cluster manager, or "".
         changed_at_runtime: The limits whose running values differ from the file, by program (only PgBouncer).
         misresolved_names: The names of other hosts that resolve to a wrong address on this host, each with that
             address. Only the names that this host's services use are checked.
@@ -429,10 +435,14 @@ class ObservedHost:
     unobserved: list[str] = field(default_factory=list)
 
     @property
+    def is_witness(self) -> bool:
+        """Whether the host's PostgreSQL is repmgr's witness or pg_auto_failover's monitor."""
+        return self.manager is not None and self.manager.is_witness
+
+    @property
     def is_primary(self) -> bool:
-        """Whether the host's PostgreSQL is out of recovery, and is not repmgr's witness."""
-        is_witness = self.manager is not None and self.manager.is_witness
-        return self.server is not None and not self.server.is_standby and not is_witness
+        """Whether the host's PostgreSQL is out of recovery, and is not a witness."""
+        return self.server is not None and not self.server.is_standby and not self.is_witness
 
     @property
     def is_standby(self) -> bool:

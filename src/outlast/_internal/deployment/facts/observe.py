@@ -13,6 +13,7 @@ from typing import Final, TypeVar
 from outlast._internal.base.errors import ConfigError, OutlastError
 from outlast._internal.deployment.facts import managers, network, permissions, proxies
 from outlast._internal.deployment.facts.model import WITHOUT_RELOAD, ClusterFacts
+from outlast._internal.deployment.facts.pg_auto_failover import observe_autoctl
 from outlast._internal.deployment.facts.pooler_users import compare_pooler_users
 from outlast._internal.deployment.facts.server import ServerSession
 from outlast._internal.deployment.facts.services import HOST_NAME, LiveHost, LiveService, survey
@@ -128,6 +129,8 @@ async def _observe_host(host: LiveHost, auth_function: tuple[str, str] | None) -
         await permissions.observe_watchdog(host, patroni)
     elif repmgrd := host.service("repmgrd"):
         answer = await managers.observe_repmgr(host, repmgrd)
+    elif autoctl := host.service("pg_autoctl"):
+        answer = await observe_autoctl(host, autoctl)
     for service in host.services:
         program = service.fact.program
         service.fact.dialled_ports = network.dialled_ports(service)

@@ -26,12 +26,12 @@ manager-absent:
   consequence: Nothing promotes or demotes this node, or makes it follow a new primary.
   correction: Enable and start {program}.
 server-stopped:
-  title: Patroni runs without PostgreSQL
+  title: A cluster manager runs without PostgreSQL
   severity: error
   bars_promotion: true
-  summary: "{host} runs Patroni, but not PostgreSQL"
-  consequence: This node cannot take over.
-  correction: Read Patroni's log on {host}.
+  summary: "{host} runs {program}, but not PostgreSQL"
+  consequence: This node cannot take part in a failover.
+  correction: Read the log of {program} on {host}.
 process-suspended:
   title: A process is suspended
   severity: error
@@ -43,9 +43,9 @@ not-a-member:
   title: A node is not a member of the cluster
   severity: error
   bars_promotion: true
-  summary: Patroni runs on {host}, but the primary sees no member named {member}
+  summary: The cluster manager runs on {host}, but the primary sees no member named {member}
   consequence: This node is not promoted, and does not follow a new primary.
-  correction: Read Patroni's log on {host}, and compare its scope, namespace and DCS with the primary's.
+  correction: Read its log on {host}, and compare its scope, namespace and DCS, or its monitor and formation, with the primary's.
 cannot-run: &permission
   title: A service cannot run its script
   severity: error
@@ -124,7 +124,7 @@ watchdog-unused:
   title: Patroni cannot use an optional watchdog
   severity: warning
   summary: "{host} has the watchdog {device}, but Patroni cannot use it: {problem}"
-  consequence: Patroni runs without a watchdog, so nothing fences a primary whose Patroni hangs.
+  consequence: A cluster manager runs without a watchdog, so nothing fences a primary whose Patroni hangs.
   correction: Make Patroni's user the owner of the device at every boot.
 port-blocked:
   title: A port of the cluster is unreachable
@@ -170,6 +170,13 @@ manager-paused:
   summary: "{manager} on {host} is paused"
   consequence: There is no automatic failover.
   correction: Run {command} when the maintenance is over.
+standby-not-secondary:
+  title: pg_auto_failover would not promote a standby
+  severity: error
+  bars_promotion: true
+  summary: The monitor has given the standby {host} the state {state} instead of secondary
+  consequence: The monitor does not count this node as a healthy standby, so a failover may not happen, or may block commits.
+  correction: If {host} is in maintenance, run pg_autoctl disable maintenance there. Otherwise read pg_autoctl show events.
 no-sync-standby:
   title: There is no synchronous standby
   severity: error

@@ -25,6 +25,8 @@ from outlast._internal.deployment.formats.haproxy.conditions import HaproxyEnvir
 from outlast._internal.deployment.formats.haproxy.parser import config_arguments, loaded_files, parse
 from outlast._internal.deployment.formats.haproxy.sections import Section
 from outlast._internal.deployment.formats.patroni import read_local_settings, variable_settings
+from outlast._internal.deployment.formats.pg_autoctl import config_path, read_autoctl_config, stated_pgdata
+from outlast._internal.deployment.formats.settings import FileSettings
 from outlast._internal.deployment.formats.yaml import read_yaml
 from outlast._internal.deployment.model.keepalived import KeepalivedConfig, keepalived_in
 from outlast._internal.deployment.model.patroni_local import PatroniLocalConfig
@@ -41,6 +43,7 @@ _PROGRAMS: Final = {
     **dict.fromkeys(("postgres", "postgresql", "postmaster", "pg_ctl", "pg_ctlcluster"), "postgres"),
     **dict.fromkeys(("repmgr", "repmgrd"), "repmgrd"),
     **dict.fromkeys(("pgpool", "pgpool2", "pgpool-II"), "pgpool"),
+    **dict.fromkeys(("pg_autoctl", "pgautofailover"), "pg_autoctl"),
     "vip-manager": "vip-manager",
 }
 _SURVEY: Final = r"""
@@ -50,7 +53,7 @@ record fact addresses; ip -o -4 addr show
 record fact listeners; ss -ltnp
 record fact mounts; readlink /proc/self/ns/mnt
 programs='patroni|etcd|consul|zookeeper|postgres|postmaster|pg_ctl|repmgr|pgpool|pgbouncer|haproxy|keepalived'
-programs="$programs|vip-manager|confd"
+programs="$programs|pg_autoctl|pgautofailover|vip-manager|confd"
 own=$(readlink /proc/self/ns/pid /proc/self/ns/net)
 started=
 for pid in $(ps -A -o pid=,ppid=,comm= | awk -v wanted="^($programs|python|java)" '
@@ -62,7 +65,7 @@ do
   tr '\000' ' ' < "/proc/$pid/cmdline" | grep -qE "$programs" || continue
   for part in status cmdline cgroup; do record "$part" "$pid"; cat "/proc/$pid/$part"; done
   for part in exe cwd ns/mnt; do record "$part" "$pid"; readlink "/proc/$pid/$part"; done
-  record environ "$pid"; tr '\000' '\n' < "/proc/$pid/environ" | grep -E '^(PATH=|HOME=|PG|PATRONI_|ETCD_)'
+  record environ "$pid"; tr '\000' '\n' < "/proc/$pid/environ" | grep -E '^(PATH=|HOME=|XDG_CONFIG_HOME=|PG|PATRONI_|ETCD_)'
   record age "$pid"; ps -o etimes= -p "$pid"; ps -o etimes=,comm= --ppid "$pid" | sed -n 's/ *haproxy$//p'
   record now "$pid"; date +%s
   record account "$pid"; getent passwd "$(awk '/^Uid:/ { print $3 }' "/proc/$pid/status")"
@@ -161,6 +164,16 @@ class LiveService:
         return PatroniLocalConfig(read_local_settings(sources, variable_settings(self.variables)))
 
     @cached_property
+    def autoctl_config(self) -> FileSettings:
+        """The settings in pg_autoctl.cfg."""
+        return read_autoctl_config(Source("", self.text))
+
+    @property
+    def is_monitor(self) -> bool:
+        """Whether this is the pg_autoctl of a monitor."""
+        return self.fact.program == "pg_autoctl" and self.autoctl_config["pg_autoctl.role"].text == "monitor"
+
+    @cached_property
     def haproxy(self) -> list[Section]:
         """HAProxy's sections, from the files that it loads."""
         paths = loaded_files(config_arguments(self.argv, self.directory), self.texts) or list(self.texts)
@@ -196,6 +209,7 @@ class LiveHost:
         node_name: The output of ``uname -n``.
         qualified_name: The fully qualified name if another host has the same short name, or else "".
         contained: The cluster programs that run in containers on this host. Only their names are recorded.
+        formation: On a pg_auto_failover node, the settings of its formation as JSON, or "".
     """
 
     access: MachineAccess
@@ -207,6 +221,7 @@ class LiveHost:
     node_name: str = ""
     qualified_name: str = ""
     contained: list[str] = field(default_factory=list)
+    formation: str = ""
 
     @property
     def network_name(self) -> str:
@@ -239,6 +254,9 @@ async def survey(access: MachineAccess) -> LiveHost:
         if all(unit.name != service.fact.unit for unit in facts.units):
             service.fact.unit = ""
     await _read_configurations(host)
+    # Only the first service of each program is observed. Beside a monitor, that must be the data node.
+    monitors = {service.autoctl_config["postgresql.pgdata"].text for service in host.services if service.is_monitor}
+    host.services.sort(key=lambda service: service.is_monitor or service.directory in monitors)
     return host
 
 
@@ -247,6 +265,8 @@ def _program_of(argv: list[str], command: str) -> str:
         text = " ".join(argv[1:4] if command.startswith("python") else argv)
         found = re.search(r"(?:^|[ /])(patroni)(?:\.py)?(?: |$)|(zookeeper)\.server", text)
         return "".join(found.groups("")) if found else ""
+    if command == "pg_autoctl" and {"run", "--run"}.isdisjoint(argv):  # such as `pg_autoctl watch`
+        return ""
     return _PROGRAMS.get(command, "") if command not in ("pg_ctl", "pg_ctlcluster", "repmgr") else ""
 
 
@@ -358,6 +378,10 @@ def _hides_watchdog(shown: Mapping[str, str]) -> str:
 
 def _stated_files(service: LiveService) -> list[str]:
     program, last = service.fact.program, service.argv[-1]
+    if program == "pg_autoctl":
+        config_home = service.variables.get("XDG_CONFIG_HOME") or f"{service.variables['HOME']}/.config"
+        pgdata = posixpath.join(service.directory, stated_pgdata(service.argv, service.variables))
+        return [config_path(config_home, pgdata)]
     named = _FILE_OPTION.findall("\0".join(service.argv[1:]))
     named += filter(None, [service.variables.get("ETCD_CONFIG_FILE")])
     if program in ("patroni", "pgbouncer", "zookeeper"):

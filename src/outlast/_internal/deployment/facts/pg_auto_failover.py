@@ -1,0 +1,84 @@
+"""Asks pg_auto_failover's monitor about a node, with that node's own login."""
+
+from __future__ import annotations
+
+import json
+from typing import Any, Final
+
+from outlast._internal.deployment.facts.clients import monitor_login, parsed, psql
+from outlast._internal.deployment.facts.managers import ManagerAnswer, PeerLogin
+from outlast._internal.deployment.facts.model import ManagerFact
+from outlast._internal.deployment.facts.services import LiveHost, LiveService
+from outlast._internal.deployment.remote import printable
+from outlast._internal.deployment.settings import dig
+
+# "settings" is what `pg_autoctl show settings --json` prints. Source: monitor_print_formation_settings_as_json.
+_STATUS: Final = """
+BEGIN READ ONLY;
+SELECT json_build_object(
+  'nodes', array(
+    SELECT to_jsonb(n) || jsonb_build_object('scope', formationid || '/' || groupid)
+    FROM pgautofailover.node n WHERE goalstate <> 'dropped' ORDER BY nodeid),
+  'settings', (
+    SELECT jsonb_build_object(
+      'formation', jsonb_agg(s) FILTER (WHERE context = 'formation'),
+      'primary', jsonb_agg(s) FILTER (WHERE context = 'primary'),
+      'nodes', jsonb_agg(s) FILTER (WHERE context = 'node'))
+    FROM pgautofailover.formation_settings(:'formation') s))
+"""
+_TLS_OPTIONS: Final = {"sslmode": "ssl.sslmode", "sslrootcert": "ssl.ca_file", "sslcrl": "ssl.crl_file"}
+
+
+async def observe_autoctl(host: LiveHost, autoctl: LiveService) -> ManagerAnswer:
+    """Record a node's state and its group's members, and keep the formation's settings in ``host.formation``."""
+    if autoctl.is_monitor:
+        host.facts.manager = ManagerFact("pg_auto_failover", is_witness=True)
+        return ManagerAnswer()
+    subject, config, login = "the node's state on the monitor", autoctl.autoctl_config, monitor_login(autoctl)
+    if not login:
+        host.facts.unobserved.append(subject)
+        return ManagerAnswer()
+    host.facts.member_name = printable(config["pg_autoctl.name"].text)
+    answer = ManagerAnswer([PeerLogin(autoctl, "monitoring", login)])
+    formation = config["pg_autoctl.formation"].text or "default"
+    script = f'record fact status; printf %s "$1" | {psql(host, login)} --variable="formation=$2"'
+    records = await autoctl.ask(subject, script, [_STATUS, formation])
+    status = parsed(records["fact"].get("status")) if records else None
+    nodes = [row for row in dig(status, "nodes") or () if isinstance(row, dict)]
+    place = (config["pg_autoctl.hostname"].text, config["postgresql.port"].number(5432))
+    node = next((row for row in nodes if (row.get("nodehost"), row.get("nodeport")) == place), None)
+    if node is None:
+        host.facts.unobserved.append(subject)
+        return answer
+    group = [row for row in nodes if row.get("scope") == node.get("scope")]
+    host.formation = json.dumps(status.get("settings"), indent=4)
+    host.facts.member_name = _text(node, "nodename")
+    host.facts.manager = ManagerFact(
+        "pg_auto_failover",
+        barred_by="its candidate priority 0" if node.get("candidatepriority") == 0 else "",
+        members=[_text(row, "nodename") for row in group],
+        state=_text(node, "goalstate"),
+        scope=_text(node, "scope"),
+        other_scopes=sorted({_text(row, "scope") for row in nodes if row not in group}),
+    )
+    answer.logins += [_replication_login(autoctl, row) for row in group]
+    return answer
+
+
+def _text(node: dict[str, Any], column: str) -> str:
+    return printable(str(node.get(column)))
+
+
+def _replication_login(keeper: LiveService, other: dict[str, Any]) -> PeerLogin:
+    """Return the login with which a node would follow another. Source: prepare_primary_conninfo in pgctl.c."""
+    config = keeper.autoctl_config
+    options = {option: config[key].text for option, key in _TLS_OPTIONS.items() if config[key].text}
+    options |= {
+        "host": _text(other, "nodehost"),
+        "port": _text(other, "nodeport"),
+        "user": "pgautofailover_replicator",
+        "password": config["replication.password"].text,
+        "dbname": "replication",
+        "replication": "true",
+    }
+    return PeerLogin(keeper, "replication", options)
