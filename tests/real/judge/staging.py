@@ -43,7 +43,9 @@ class Staging:
         """Attach the cluster with the permission ``load`` and some others, and return what Outlast found."""
         access = ("--sudo", "--ssh-config", str(self.site.directory / "ssh_config"))
         allowed = ",".join(("load", *grants))
-        reply = self.run("attach", f"ssh://{','.join(self.site.hosts)}", *access, "--name", NAME, "--allow", allowed)
+        reply = self.run(
+            "attach", f"ssh://{','.join(self.site.hosts)}", *access, "--name", NAME, "--allow", allowed
+        )
         assert reply.code == 0, reply.json
         return reply.json
 

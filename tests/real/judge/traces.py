@@ -8,7 +8,13 @@ from pathlib import Path
 from judge.cluster import RealCluster
 from judge.site import HOSTS
 
-BUSY = ("var/log", "var/lib/etcd", "var/lib/postgresql/15/main", "var/lib/postgresql/.local", "var/lib/systemd")
+BUSY = (
+    "var/log",
+    "var/lib/etcd",
+    "var/lib/postgresql/15/main",
+    "var/lib/postgresql/.local",
+    "var/lib/systemd",
+)
 """The directories that a running cluster writes to by itself. Its settings among them are read with SQL."""
 
 STATE = """

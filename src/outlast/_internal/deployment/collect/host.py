@@ -45,7 +45,9 @@ _INCLUDE: Final = re.compile(
     r"(?m)(?:^[ \t]*(?:[%!]?include\w*|source|\.|EnvironmentFile|pool_passwd|(?:auth|hba|ident)\w*_file)"
     r"|-config-dir)[ \t=]+['\"-]?([\w./*@-]+)"
 )
-_DATA: Final = re.compile(r"(?:PGDATA|pgdata|data_dir(?:ectory)?|config_dir|dataDir| -D)[ =:]+['\"]?(/[\w./-]+)")
+_DATA: Final = re.compile(
+    r"(?:PGDATA|pgdata|data_dir(?:ectory)?|config_dir|dataDir| -D)[ =:]+['\"]?(/[\w./-]+)"
+)
 _KEPT_BY_PATRONI: Final = ("postgresql.base.conf", "postgresql.auto.conf", "pg_hba.conf", "pg_ident.conf")
 _IN_DATA: Final = ("postgresql.conf", *_KEPT_BY_PATRONI, "myid")
 
@@ -255,7 +257,8 @@ class CollectedHost:
             await self._copy(_companions(["pgbackrest"], listed))
         await self._follow_all()
         is_configured_in_data = any(
-            service.program == "pg_autoctl" or (service.program == "postgres" and service.config in self._in_data)
+            service.program == "pg_autoctl"
+            or (service.program == "postgres" and service.config in self._in_data)
             for service in services
         )
         if not is_configured_in_data:

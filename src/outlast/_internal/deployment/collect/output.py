@@ -71,7 +71,9 @@ def _write_formation(hosts: Sequence[CollectedHost], top: Path) -> None:
     if formation := next((host.live.formation for host in hosts if host.live.formation), ""):
         write_private(top / FORMATION_FILE, f"{formation}\n")
     elif any(path.endswith(f"/{CONFIG_NAME}") for host in hosts for path in host.files):
-        hosts[0].lacking.append(f"the formation's settings (pg_autoctl show settings --json > {FORMATION_FILE})")
+        hosts[0].lacking.append(
+            f"the formation's settings (pg_autoctl show settings --json > {FORMATION_FILE})"
+        )
 
 
 def _as_yaml(settings: str) -> str:

@@ -65,7 +65,8 @@ do
   tr '\000' ' ' < "/proc/$pid/cmdline" | grep -qE "$programs" || continue
   for part in status cmdline cgroup; do record "$part" "$pid"; cat "/proc/$pid/$part"; done
   for part in exe cwd ns/mnt; do record "$part" "$pid"; readlink "/proc/$pid/$part"; done
-  record environ "$pid"; tr '\000' '\n' < "/proc/$pid/environ" | grep -E '^(PATH=|HOME=|XDG_CONFIG_HOME=|PG|PATRONI_|ETCD_)'
+  record environ "$pid"
+  tr '\000' '\n' < "/proc/$pid/environ" | grep -E '^(PATH=|HOME=|XDG_CONFIG_HOME=|PG|PATRONI_|ETCD_)'
   record age "$pid"; ps -o etimes= -p "$pid"; ps -o etimes=,comm= --ppid "$pid" | sed -n 's/ *haproxy$//p'
   record now "$pid"; date +%s
   record account "$pid"; getent passwd "$(awk '/^Uid:/ { print $3 }' "/proc/$pid/status")"
@@ -255,7 +256,9 @@ async def survey(access: MachineAccess) -> LiveHost:
             service.fact.unit = ""
     await _read_configurations(host)
     # Only the first service of each program is observed. Beside a monitor, that must be the data node.
-    monitors = {service.autoctl_config["postgresql.pgdata"].text for service in host.services if service.is_monitor}
+    monitors = {
+        service.autoctl_config["postgresql.pgdata"].text for service in host.services if service.is_monitor
+    }
     host.services.sort(key=lambda service: service.is_monitor or service.directory in monitors)
     return host
 

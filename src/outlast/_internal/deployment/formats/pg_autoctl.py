@@ -22,10 +22,15 @@ def config_path(config_home: str, pgdata: str) -> str:
     return posixpath.normpath(f"{config_home}/pg_autoctl/{pgdata}/{CONFIG_NAME}")
 
 
+def stated_pgdata(argv: Sequence[str], variables: Mapping[str, str]) -> str:
+    """Return the data directory of a pg_autoctl command, or ""."""
+    words = ["--pgdata" if word == "-D" else word for word in without_shell(argv)]
+    return dict(parse_flags(words)).get("pgdata") or variables.get("PGDATA", "")
+
+
 def config_used_by(argv: Sequence[str], variables: Mapping[str, str], paths: Collection[str]) -> str:
     """Return the file among ``paths`` that a pg_autoctl command reads, or "" if none has its data directory."""
-    words = ["--pgdata" if word == "-D" else word for word in without_shell(argv)]
-    pgdata = dict(parse_flags(words)).get("pgdata") or variables.get("PGDATA", "")
+    pgdata = stated_pgdata(argv, variables)
     config_home = variables.get("XDG_CONFIG_HOME") or f"{variables.get('HOME', '')}/.config"
     # The user's home is rarely stated, so only the end of the path is known.
     ending = config_path(config_home, pgdata)

@@ -66,7 +66,7 @@ async def collect(
         )
         return
     for host in found:
-        say(f"{host.name}: {len(host.files)} files{' (primary)' if 'primary' in host.facts else ''}")
+        say(f"{host.name}: {len(host.files)} files{' (primary)' if host.runs_primary else ''}")
     for note in notes:
         say(f"note: {note}")
     if subjects := unobserved_line({host.name: host.live.facts.unobserved for host in found}):
