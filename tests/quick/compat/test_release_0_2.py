@@ -52,7 +52,7 @@ def test_a_monitor_is_reached_by_its_dsn(monkeypatch: pytest.MonkeyPatch) -> Non
     connection = AsyncMock()
     connection.__aenter__.return_value = connection
     rows = [
-        [("a", "host-a", 5432, "primary", "default/0", "1", 1)],
+        [("a", "host-a", 5432, "primary", "default/0", "1", 1, "")],
         [("health_check_period", "500"), ("other", "x")],
     ]
     connect = AsyncMock(return_value=connection)

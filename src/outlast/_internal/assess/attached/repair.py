@@ -83,6 +83,11 @@ def _rejoin(
             f"If {node} cannot follow {primary}, rebuild it, which erases its data:",
             f"  patronictl reinit {attached.scope} {node}",
         ]
+    if attached.manager == "pg_auto_failover":
+        return [
+            f"pg_autoctl rejoins {node} by itself, unless the node is in maintenance. For the reason, run there:",
+            "  pg_autoctl show state && pg_autoctl show events",
+        ]
     warning = f"If {node} was a primary, do not just start it."
     if not ({node, primary} <= repmgr.keys() and units.get("postgres") and units.get("repmgrd")):
         return [f"{warning} Rejoin it as a standby of {primary}."]

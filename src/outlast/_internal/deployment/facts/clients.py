@@ -8,9 +8,6 @@ import shlex
 from collections.abc import Mapping
 from typing import Any, Final
 
-import psycopg
-from psycopg.conninfo import conninfo_to_dict
-
 from outlast._internal.deployment.facts.services import LiveHost, LiveService
 
 HTTP_GET: Final = r"""
@@ -63,15 +60,6 @@ def patroni_login(patroni: LiveService, role: str) -> dict[str, str]:
     login = patroni.patroni_config.login(role)
     stated = {key: login[key].text for key in ("username", "password", *_TLS_OPTIONS)}
     return {key.removesuffix("name"): value for key, value in stated.items() if value}
-
-
-def monitor_login(keeper: LiveService) -> dict[str, str]:
-    """Return libpq's options for the monitor of a pg_auto_failover node, or {} if it has no valid ones."""
-    try:
-        options = conninfo_to_dict(keeper.autoctl_config["pg_autoctl.monitor"].text)
-    except (psycopg.Error, UnicodeError):
-        return {}
-    return {name: str(value) for name, value in options.items()}
 
 
 def parsed(text: str | None) -> Any:

@@ -173,6 +173,8 @@ def _reachable(
                 source.facts.logins.append(
                     LoginFact(printable(name), login.purpose, role, "its name does not resolve")
                 )
+            elif login.purpose == "monitoring":
+                yield printable(name), login  # the node's state was read with this login too
             elif address and not address.startswith("127."):
                 source.facts.unobserved.append(
                     f"the node {printable(name)}, which is not among the observed hosts"

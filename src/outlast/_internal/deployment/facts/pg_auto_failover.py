@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import json
+import re
 from typing import Any, Final
 
-from outlast._internal.deployment.facts.clients import monitor_login, parsed, psql
+import psycopg
+from psycopg.conninfo import conninfo_to_dict
+
+from outlast._internal.deployment.facts.clients import parsed, psql
 from outlast._internal.deployment.facts.managers import ManagerAnswer, PeerLogin
 from outlast._internal.deployment.facts.model import ManagerFact
 from outlast._internal.deployment.facts.services import LiveHost, LiveService
@@ -26,7 +30,33 @@ SELECT json_build_object(
       'nodes', jsonb_agg(s) FILTER (WHERE context = 'node'))
     FROM pgautofailover.formation_settings(:'formation') s))
 """
+_PASSWORD_FILE: Final = 'record fact lines; cat "${1:-${PGPASSFILE:-$HOME/.pgpass}}"'
 _TLS_OPTIONS: Final = {"sslmode": "ssl.sslmode", "sslrootcert": "ssl.ca_file", "sslcrl": "ssl.crl_file"}
+
+
+def monitor_login(keeper: LiveService) -> dict[str, str]:
+    """Return libpq's options for the monitor of a pg_auto_failover node, or {} if it has no valid ones."""
+    try:
+        options = conninfo_to_dict(keeper.autoctl_config["pg_autoctl.monitor"].text)
+    except (psycopg.Error, UnicodeError):
+        return {}
+    return {name: str(value) for name, value in options.items()}
+
+
+async def monitor_credentials(keeper: LiveService) -> tuple[str, str]:
+    """Return the user and the password with which libpq logs a node in to its monitor. The password may be ""."""
+    login = {"port": "5432", "user": keeper.fact.user} | monitor_login(keeper)
+    if password := login.get("password") or keeper.variables.get("PGPASSWORD"):
+        return login["user"], password
+    wanted = [login.get(key) for key in ("host", "port", "dbname", "user")]
+    records = await keeper.ask("its password file", _PASSWORD_FILE, [login.get("passfile", "")])
+    text = records["fact"].get("lines", "") if records else ""
+    for line in text.splitlines():
+        fields = [re.sub(r"\\(.)", r"\1", field) for field in re.findall(r"(?:\\.|[^:\\])+", line)]
+        is_match = all(field in ("*", value) for field, value in zip(fields, wanted, strict=False))
+        if is_match and len(fields) > len(wanted):
+            return login["user"], fields[len(wanted)]
+    return login["user"], ""
 
 
 async def observe_autoctl(host: LiveHost, autoctl: LiveService) -> ManagerAnswer:

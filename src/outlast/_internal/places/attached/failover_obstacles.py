@@ -17,7 +17,7 @@ LOG: Final = logging.getLogger("outlast.plugins.attached")
 
 _TESTED_BEFORE_EACH_FAULT: Final = ("server-stopped", "standby-not-streaming", "replay-paused")
 """The problems to ignore here, because the standbys are tested for them again just before each fault."""
-_NEEDED_ON_A_NEW_PRIMARY: Final = ("patroni", "repmgrd", "pgbouncer")
+_NEEDED_ON_A_NEW_PRIMARY: Final = ("patroni", "repmgrd", "pg_autoctl", "pgbouncer")
 
 
 async def observe_once(cluster: AttachedServers) -> bool:
@@ -59,6 +59,8 @@ def obstacles(
         match problem.rule:
             case "port-blocked" if words["program"] in DCS_PROGRAMS:
                 return problem.host == standby.name and words["other"] != primary
+            case "login-refused" if words["purpose"] == "monitoring":
+                return problem.host == standby.name
             case "port-blocked" | "login-refused":
                 return words["other"] == standby.name
             case "haproxy-route-disabled" | "pgpool-route-disabled":

@@ -202,7 +202,7 @@ class ManagedCluster(AttachedCluster):
         self.witnesses.append(manager)
 
     async def view(self) -> ClusterView:
-        """Return the cluster's current state, including whether its manager is paused."""
+        """Return the cluster's current state, including whether its manager is paused or still at work."""
         await self.reach()
         shown, led = await asyncio.gather(super().view(), self._manager.leadership(), return_exceptions=True)
         if isinstance(shown, BaseException):
@@ -211,6 +211,8 @@ class ManagedCluster(AttachedCluster):
             return shown
         if isinstance(led, BaseException):
             raise led
+        if led.unsettled and not shown.missing:
+            shown = replace(shown, ready=False, missing=led.unsettled)
         return replace(shown, paused=led.paused)
 
     async def verified_scope(self) -> str:

@@ -20,6 +20,7 @@ from outlast._internal.deployment.facts.observe import observe
 from outlast._internal.deployment.facts.problem import FactProblem
 from outlast._internal.deployment.facts.services import LiveHost, LiveService, survey
 from outlast._internal.deployment.remote import shared_connections
+from outlast._internal.deployment.services import SERVER_OWNERS
 from outlast._internal.lab.hosts.attached.transport import MachineAccess
 from outlast._internal.places.attached.machines import Machines
 
@@ -112,15 +113,17 @@ async def _drop_other_clusters(host: LiveHost, machines: Machines) -> None:
     """
     node = host.facts.name
     directory = (await machines.facts(node)).data_directory
-    patroni_pids = await _pids(machines, node, f"patroni of {directory}")
+    manager_pids = []
+    for program in filter(host.service, SERVER_OWNERS):
+        manager_pids += await _pids(machines, node, f"{program} of {directory}")
     is_alone = sum(service.fact.program == "postgres" for service in host.services) == 1
 
     def is_own(service: LiveService) -> bool:
         match service.fact.program:
             case "postgres":
                 return service.directory == directory
-            case "patroni":
-                return service.pid in patroni_pids
+            case program if program in SERVER_OWNERS:
+                return service.pid in manager_pids
             case "repmgrd":
                 return is_alone or posixpath.normpath(service.settings.get("data_directory", "")) == directory
         return True
@@ -129,7 +132,7 @@ async def _drop_other_clusters(host: LiveHost, machines: Machines) -> None:
     host.services = [service for service in host.services if is_own(service)]
     if host.service("postgres") is None:
         raise HostError("its PostgreSQL is not among the processes that ps lists")
-    if not (host.service("patroni") or host.service("repmgrd")):
+    if not any(map(host.service, (*SERVER_OWNERS, "repmgrd"))):
         for other in others:
             # The node seems to have no manager, but a manager process was just attributed to another cluster. If that
             # attribution is wrong, the checks would falsely report a missing manager. So give up on this host.

@@ -37,11 +37,13 @@ class WantedLeader:
         leader: The node that should be the primary, or None if there is none.
         paused: Whether automatic failover is off.
         scope: The manager's name for the cluster. The key ``scope`` in the cluster file holds the expected name.
+        unsettled: What the manager must still do before it could fail over again, or "".
     """
 
     leader: str | None
     paused: bool = False
     scope: str = ""
+    unsettled: str = ""
 
 
 class PrimaryManager(Protocol):
@@ -118,6 +120,7 @@ class ListedMember:
         scope: The manager's name for the member's cluster.
         system_id: The PostgreSQL system identifier of the member's cluster.
         slot: The name of the replication slot that the other members keep for this member.
+        unsettled: The member's state, if the manager has yet to move it to a lasting one.
     """
 
     name: str
@@ -129,6 +132,7 @@ class ListedMember:
     scope: str = ""
     system_id: str = ""
     slot: str = ""
+    unsettled: str = ""
 
 
 @dataclass(slots=True)

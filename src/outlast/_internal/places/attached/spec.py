@@ -506,15 +506,16 @@ class AttachedSpec:
 
     @property
     def secrets(self) -> HostSecrets | None:
-        """The object that reads passwords from Patroni's configuration on the nodes, over SSH.
+        """The object that reads passwords from the manager's configuration on the nodes, over SSH.
 
-        It is None if no node's host both runs Patroni and is reached by SSH.
+        It is None if no node's host both runs Patroni or pg_autoctl, and is reached by SSH.
         """
         nodes = {node.name for node in self.nodes}
         hosts = tuple(
-            (self.machine_access(host.name), host.units["patroni"])
+            (self.machine_access(host.name), host.units[program])
             for host in self.hosts
-            if host.name in nodes and "patroni" in host.units and str(host.via).startswith(SSH)
+            for program in ("patroni", "pg_autoctl")
+            if host.name in nodes and program in host.units and str(host.via).startswith(SSH)
         )
         return host_secrets(hosts, self.tls) if hosts else None
 

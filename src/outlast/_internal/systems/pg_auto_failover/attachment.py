@@ -8,14 +8,16 @@ Source: pg_auto_failover's functions in the schema ``pgautofailover``.
 
 from __future__ import annotations
 
+import contextlib
 import re
 from collections.abc import Mapping, Sequence
-from typing import Final
+from typing import Any, Final
 
 import psycopg
+from psycopg.conninfo import conninfo_to_dict
 
 from outlast._internal.base.config.cluster import ClusterSpec
-from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.errors import ClusterError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.places.attached.eligibility import Eligibility
 from outlast._internal.places.attached.identity import ServerIdentity, WrongTargetError
@@ -35,7 +37,7 @@ from outlast._internal.places.attached.spec import AttachedNode, as_name
 from outlast._internal.places.attached.sync_mode import SyncPolicy
 from outlast._internal.postgres.servers.any_encoding import open_connection
 from outlast._internal.postgres.servers.remote_probe import one_line, servers_of
-from outlast._internal.postgres.servers.views import Connection
+from outlast._internal.postgres.servers.views import Connection, within
 from outlast._internal.systems.pg_auto_failover.monitor import WRITES, Monitor
 from outlast._internal.systems.pg_auto_failover.section import (
     MONITOR_DATABASE,
@@ -48,8 +50,15 @@ _SLOT: Final = "pgautofailover_standby_"
 """The prefix of pg_auto_failover's replication slot names. The suffix is the node id, which is unique per monitor."""
 _NODES: Final = b"""
 SELECT nodename, nodehost, nodeport, goalstate::text, formationid || '/' || groupid,
-       coalesce(sysidentifier::text, ''), nodeid
-FROM pgautofailover.node WHERE goalstate <> 'dropped' ORDER BY nodeid
+       coalesce(sysidentifier::text, ''), nodeid,
+       CASE WHEN goalstate = 'maintenance' THEN ''
+            WHEN reportedstate <> goalstate THEN reportedstate || ', with the goal ' || goalstate
+            WHEN goalstate IN ('single', 'primary', 'secondary') THEN ''
+            WHEN goalstate = 'wait_primary' AND NOT EXISTS (
+              SELECT FROM pgautofailover.node standby WHERE (formationid, groupid) = (n.formationid, n.groupid)
+              AND goalstate = 'secondary' AND replicationquorum AND candidatepriority > 0) THEN ''
+            ELSE goalstate::text END
+FROM pgautofailover.node n WHERE goalstate <> 'dropped' ORDER BY nodeid
 """
 _SYNC: Final = b"""
 SELECT f.number_sync_standbys,
@@ -145,9 +154,16 @@ class OutsideMonitor(Monitor):
             raise ConnectionError(f"cannot query the monitor: {one_line(error)}") from error
         except WrongTargetError as error:
             raise ConnectionError(error.message) from error
-        return WantedLeader(
-            next((as_name(member.name) for member in group if member.leads), None), scope=group[0].scope
-        )
+        leader = next((as_name(member.name) for member in group if member.leads), None)
+        return WantedLeader(leader, scope=group[0].scope, unsettled=self._unsettled(group))
+
+    def _unsettled(self, group: Sequence[ListedMember]) -> str:
+        """Describe the first attached node that has not reached a lasting state, or return ""."""
+        attached = self._access.places
+        for member in group:
+            if member.unsettled and (len(group) == len(attached) or as_name(member.name) in attached):
+                return f"the monitor has {as_name(member.name)} in the state {member.unsettled}"
+        return ""
 
     async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
         """Check that the servers form one group on the monitor, and raise WrongTargetError if they do not.
@@ -168,10 +184,7 @@ class OutsideMonitor(Monitor):
         """
         formation, _, group = (await self.leadership()).scope.rpartition("/")
         try:
-            async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
-                ((number, voters),) = await (
-                    await connection.execute(_SYNC, (int(group), list(WRITES), formation))
-                ).fetchall()
+            ((number, voters),) = await self._query(_SYNC, int(group), list(WRITES), formation)
         except psycopg.Error as error:
             raise ConnectionError(f"cannot query the monitor: {one_line(error)}") from error
         if not voters:
@@ -231,20 +244,25 @@ class OutsideMonitor(Monitor):
 
     async def members(self) -> list[ListedMember]:
         """Return the nodes of all formations. Raises OSError or psycopg.Error if the monitor is unreachable."""
-        async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
-            rows = await (await connection.execute(_NODES)).fetchall()
+        rows = await self._query(_NODES)
         return [
             ListedMember(
-                name, host, port, goal in WRITES, scope=scope, system_id=system_id, slot=f"{_SLOT}{number}"
+                name,
+                host,
+                port,
+                goal in WRITES,
+                scope=scope,
+                system_id=system_id,
+                slot=f"{_SLOT}{number}",
+                unsettled=unsettled,
             )
-            for name, host, port, goal, scope, system_id, number in rows
+            for name, host, port, goal, scope, system_id, number, unsettled in rows
         ]
 
     async def roles(self) -> list[tuple[str, int, bool]]:
         """Return the name, candidate priority and quorum membership of each node in the attached group."""
         scope = (await self.leadership()).scope
-        async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
-            return await (await connection.execute(_ROLES, (scope,))).fetchall()
+        return await self._query(_ROLES, scope)
 
     async def eligibility(self, nodes: Sequence[AttachedNode]) -> Eligibility:
         """Return the nodes that are never promoted (candidate priority 0). Raises the same errors as ``members``."""
@@ -252,13 +270,30 @@ class OutsideMonitor(Monitor):
 
     async def timeouts(self) -> dict[str, int]:
         """Return the monitor's values for the keys of ``MONITOR_DEFAULTS``. Raises the same errors as ``members``."""
-        async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
-            settings = await (await connection.execute(_SETTINGS)).fetchall()
+        settings = await self._query(_SETTINGS)
         return {name: int(value) for name, value in settings if name in MONITOR_DEFAULTS}
+
+    async def _query(self, query: bytes, *parameters: object) -> list[Any]:
+        """Return a query's rows. The wait is bounded even if the monitor's host fails before it answers."""
+        async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
+            cursor = await within(
+                connection, connection.execute(query, parameters or None), scaled(LOOK_TIMEOUT_S)
+            )
+            return await cursor.fetchall()
+
+    async def _borrowed_password(self) -> str | None:
+        """Return the nodes' password for the role in the monitor's connection string. None leaves it to libpq."""
+        if self._access.secrets:
+            with contextlib.suppress(UnavailableError):
+                user, password = await self._access.secrets.login() or ("", None)
+                if user == conninfo_to_dict(self._access.monitor).get("user"):
+                    return password
+        return None
 
     async def _connect(self, timeout_s: float) -> Connection:
         return await open_connection(
             self._access.monitor,
+            password=await self._borrowed_password(),
             connect_timeout=max(2, int(timeout_s)),
             application_name="outlast",
             options=f"-c statement_timeout={int(timeout_s * 1000)}",

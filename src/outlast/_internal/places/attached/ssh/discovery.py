@@ -30,7 +30,7 @@ from outlast._internal.lab.hosts.attached.transport import SSH, MachineAccess
 from outlast._internal.places.as_written.production.entry import entry_of
 from outlast._internal.places.attached.api_tls import ApiTls
 from outlast._internal.places.attached.attachment import amended, store
-from outlast._internal.places.attached.managers import NO_MANAGER, UNKNOWN_OUTAGE_S
+from outlast._internal.places.attached.managers import ATTACHMENTS, NO_MANAGER, UNKNOWN_OUTAGE_S
 from outlast._internal.places.attached.spec import AttachedHost, AttachedNode, AttachedSpec, as_name
 from outlast._internal.places.attached.ssh.logins import with_logins
 from outlast._internal.places.attached.ssh.sharing import shared_services
@@ -79,19 +79,21 @@ async def discover_hosts(accesses: Sequence[MachineAccess], name: str | None, tl
     nodes = await together(map(_node, site.nodes))
     scope = site.patroni.settings["scope"].text if site.patroni else ""
     units = hosts[site.hosts.index(site.nodes[0])].units
-    unit = units.get("patroni" if site.patroni else "postgres")
+    unit = units.get("postgres" if site.manager == NO_MANAGER else ATTACHMENTS[site.manager].process)
     has_manager = facts.manager_of(site.stack) != "streaming"
+    # The servers' addresses were discovered, not given by the user, so refuse cleartext password authentication
+    # unless the user has set require_auth.
+    connection = {} if "require_auth" in defaults() else {"require_auth": "!password"}
     placeholder = AttachedSpec(name="cluster", nodes=(AttachedNode(name="node", host="localhost"),))
     found = amended(
         placeholder,  # amending a valid spec turns an invalid value into a ConfigError
         name=name or as_name(scope or nodes[0].name).lower(),
-        manager="patroni" if site.patroni else NO_MANAGER,
+        manager=site.manager,
+        monitor=await _monitor(site, connection),
         nodes=nodes,
         hosts=hosts,
         scope=scope,
-        # The servers' addresses were discovered, not given by the user, so refuse cleartext password authentication
-        # unless the user has set require_auth.
-        connection={} if "require_auth" in defaults() else {"require_auth": "!password"},
+        connection=connection,
         clients=await _entry(site),
         outage_s=sum(seconds for _, seconds in facts.delays(site.stack)) if has_manager else UNKNOWN_OUTAGE_S,
         dcs=_dcs(site),
@@ -125,6 +127,8 @@ async def _host(site: ObservedSite, host: SiteHost) -> AttachedHost:
     units = {service.fact.program: service.fact.unit for service in reversed(host.live.services)}
     if host.patroni:
         units |= {"patroni": host.patroni.unit.name, "postgres": ""}
+    elif "pg_autoctl" in units:
+        units.pop("postgres", None)  # it starts and stops with the unit of pg_autoctl
     moving = site.virtual_addresses
     return AttachedHost(
         name=as_name(host.name),
@@ -178,11 +182,21 @@ async def _entry(site: ObservedSite) -> str:
     return make_conninfo("", host=",".join(places), port=entry["port"], **several)
 
 
+async def _monitor(site: ObservedSite, connection: dict[str, str]) -> str:
+    """Return the connection string with which this machine reaches pg_auto_failover's monitor, or ""."""
+    if not site.monitor:
+        return ""
+    name = site.monitor["host"]
+    place = await _name_or_address([name], site.stack.address_of(name))
+    return make_conninfo("", **connection | site.monitor | {"host": place})
+
+
 def _dcs(site: ObservedSite) -> list[str]:
-    """Return the addresses and ports at which the nodes reach the DCS."""
+    """Return the addresses and ports at which the nodes reach the DCS or the monitor."""
     if site.patroni is None:
-        return []
-    if site.patroni.dcs_kind == "consul":  # Patroni talks to the agent on its own host
+        port_text = site.monitor.get("port", "")
+        places = [(site.monitor["host"], int(port_text))] if port_text.isdecimal() else []
+    elif site.patroni.dcs_kind == "consul":  # Patroni talks to the agent on its own host
         places = [(name, _CONSUL_SERVER_PORT) for name in facts.dcs_members(site.stack)]
     else:
         endpoints = site.patroni.dcs_endpoints

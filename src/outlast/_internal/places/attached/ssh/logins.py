@@ -157,7 +157,8 @@ async def _log_in(found: AttachedSpec, dsn: str, user: str, database: str, super
     dsn, error = make_conninfo(dsn, **found.connection), ""
     # Patroni's password is passed in a password file. libpq ignores that file if PGPASSWORD or a service file
     # supplies a password, so there is no second attempt in that case.
-    secrets = found.secrets if user == superuser and "password" not in defaults() else None
+    may_borrow = found.manager == "patroni" and user == superuser and "password" not in defaults()
+    secrets = found.secrets if may_borrow else None
     for is_borrowed in (False, True) if secrets else (False,):
         if is_borrowed and secrets:
             await secrets.fill_passfile()

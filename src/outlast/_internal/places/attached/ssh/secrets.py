@@ -1,4 +1,4 @@
-"""Reads Patroni's logins and certificates on the nodes' hosts when they are needed. They are never saved."""
+"""Reads a manager's logins and certificates on the nodes' hosts when they are needed. They are never saved."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import ssl
 from dataclasses import dataclass, field
 from functools import cache, cached_property
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.errors import HostError, UnavailableError
@@ -18,6 +18,9 @@ from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.hosts.agent import syscalls
 from outlast._internal.lab.hosts.attached.transport import MachineAccess
 from outlast._internal.places.attached.api_tls import ApiTls
+
+if TYPE_CHECKING:
+    from outlast._internal.deployment.facts.services import LiveService
 
 _STRAGGLERS_S: Final = 3.0
 """The seconds to wait for the other hosts after the first has answered. It is short because a host may be down."""
@@ -35,8 +38,10 @@ class _NodeSecrets:
 class HostSecrets:
     """Reads the credentials of Patroni's REST API and the superuser's password from the nodes' hosts over SSH.
 
+    pg_auto_failover has only the login of its monitor, which serves as its API.
+
     Args:
-        nodes: For each node, the SSH access to its host and the name of its Patroni unit.
+        nodes: For each node, the SSH access to its host and the name of its manager's unit.
         tls: The user's own certificate files.
     """
 
@@ -65,7 +70,7 @@ class HostSecrets:
         os.pwrite(self._descriptor, own + f"\n*:*:*:{user}:{password}\n".encode(errors="surrogateescape"), 0)
 
     async def login(self) -> tuple[str, str] | None:
-        """Return the login of the REST API, if it has one. Raises UnavailableError."""
+        """Return the login of the manager's API, if it has one. Raises UnavailableError."""
         login = (await self._read())[0].api
         return login if all(login) else None
 
@@ -136,18 +141,24 @@ class HostSecrets:
                 raise end
         self._read_ns = now_ns()
         if not self._found:
-            raise UnavailableError(f"cannot read Patroni's logins on any node: {'; '.join(errors)}")
+            raise UnavailableError(f"cannot read the manager's logins on any node: {'; '.join(errors)}")
         return list(self._found.values())
 
 
 async def _read_node(access: MachineAccess, unit: str) -> _NodeSecrets:
     # imported lazily: loading a cluster file must stay fast
+    from outlast._internal.deployment.facts.pg_auto_failover import monitor_credentials
     from outlast._internal.deployment.facts.services import survey
 
-    running = (service for service in (await survey(access)).services if service.fact.program == "patroni")
-    patroni = next((service for service in running if service.fact.unit == unit), None)
-    if patroni is None:
-        raise HostError(f"{unit or 'Patroni'} is not running on {access.via}")
+    for service in (await survey(access)).services:
+        if (service.fact.program, service.fact.unit) == ("patroni", unit):
+            return await _read_patroni(service)
+        if (service.fact.program, service.fact.unit) == ("pg_autoctl", unit):
+            return _NodeSecrets(superuser=("", ""), api=await monitor_credentials(service), certificate="")
+    raise HostError(f"{unit or 'the manager'} is not running on {access.via}")
+
+
+async def _read_patroni(patroni: LiveService) -> _NodeSecrets:
     superuser, api = (
         patroni.patroni_config.login("superuser"),
         patroni.patroni_config.settings.below("restapi"),

@@ -22,7 +22,7 @@ from outlast._internal.places.as_written.production.entry import entry_of
 from outlast._internal.places.attached.spec import OBSERVED
 from outlast._internal.places.attached.ssh.site import ObservedSite, SiteHost
 
-_SERVERS: Final = ("postgres", "patroni", "repmgrd")
+_SERVERS: Final = ("postgres", "patroni", "repmgrd", "pg_autoctl")
 _PROXIES: Final = ("haproxy", "pgbouncer", "pgpool")
 _ETCD: Final = r"""
 record page before; get "$1/v3/kv/range" "$2" "$3" "$4"
@@ -38,6 +38,8 @@ record page services; get "$1/v1/catalog/services" "" ""
 async def shared_services(site: ObservedSite, host: SiteHost) -> dict[str, str]:
     """Return the programs on a host that may serve something besides this cluster, each with the reason."""
     reasons = dict(_other_servers(host))
+    if any(service.is_monitor for service in host.live.services) and (reason := _other_groups(site, host)):
+        reasons |= dict.fromkeys(("pg_autoctl", "postgres"), reason)
     for program, name, port in _targets(host):
         if not _is_inside(site, host, name, port):
             reasons.setdefault(
@@ -66,6 +68,16 @@ def _other_servers(host: SiteHost) -> Iterator[tuple[str, str]]:
             yield program, "Patroni manages this cluster"
     if host.live.contained:
         yield "containers", f"they run {', '.join(host.live.contained)}, and Outlast does not look into them"
+
+
+def _other_groups(site: ObservedSite, host: SiteHost) -> str:
+    """Return why the monitor on a host may serve another cluster, or ""."""
+    if host not in site.monitor_hosts:
+        return "it is not this cluster's monitor"
+    manager = next(filter(None, (node.live.facts.manager for node in site.nodes)), None)
+    if manager is None:
+        return "the monitor did not list its formations"
+    return f"the monitor also serves {manager.other_scopes[0]}" if manager.other_scopes else ""
 
 
 def _targets(host: SiteHost) -> Iterator[tuple[str, str, int | None]]:

@@ -14,6 +14,7 @@ from outlast._internal.base.errors import ClusterError
 from outlast._internal.deployment.collect.host import CollectedHost
 from outlast._internal.deployment.collect.output import collect_hosts
 from outlast._internal.deployment.facts.model import ServerFact
+from outlast._internal.deployment.facts.pg_auto_failover import monitor_login
 from outlast._internal.deployment.facts.services import LiveHost
 from outlast._internal.deployment.hosts import Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
@@ -24,6 +25,7 @@ from outlast._internal.deployment.stack.directory import read_directory
 from outlast._internal.deployment.stack.facts import host_facts
 from outlast._internal.lab.hosts.attached.transport import MachineAccess
 from outlast._internal.places.as_written.production.entry import virtual_addresses
+from outlast._internal.places.attached.managers import NO_MANAGER
 from outlast._internal.postgres.servers.remote_probe import is_local
 
 
@@ -52,9 +54,8 @@ class SiteHost:
 
     @property
     def is_witness(self) -> bool:
-        """Whether the host's PostgreSQL server is a repmgr witness."""
-        manager = self.live.facts.manager
-        return manager is not None and manager.is_witness
+        """Whether the host's PostgreSQL server is a repmgr witness or a monitor."""
+        return self.live.facts.is_witness
 
 
 @dataclass(eq=False)
@@ -74,6 +75,31 @@ class ObservedSite:
         """The configuration of the first node's Patroni."""
         service = self.nodes[0].patroni
         return local_config(service) if service else None
+
+    @property
+    def manager(self) -> str:
+        """The value of ``manager`` in the cluster's file."""
+        if self.patroni:
+            return "patroni"
+        return "pg_auto_failover" if self.monitor else NO_MANAGER
+
+    @cached_property
+    def monitor(self) -> dict[str, str]:
+        """libpq's options for pg_auto_failover's monitor, without secrets or files on the nodes, or else {}."""
+        for node in self.nodes:
+            if (keeper := node.live.service("pg_autoctl")) and (login := monitor_login(keeper)):
+                options = {
+                    key: login[key] for key in ("host", "port", "user", "dbname", "sslmode") if key in login
+                }
+                if is_local(options.get("host", "localhost")):
+                    options["host"] = node.files.address
+                return {"port": "5432"} | options
+        return {}
+
+    @property
+    def monitor_hosts(self) -> list[SiteHost]:
+        """The host of the monitor, if there is one and the user has named it."""
+        return self.hosts_at(self.monitor["host"], self.nodes[0]) if self.monitor else []
 
     @property
     def primary(self) -> ServerFact | None:
@@ -98,7 +124,7 @@ class ObservedSite:
         ]
 
     def unnamed_members(self) -> list[str]:
-        """Return the members of Patroni or repmgr whose hosts are not in the ``ssh://`` URL."""
+        """Return the manager's members whose hosts are not in the ``ssh://`` URL."""
         managers = filter(None, (node.live.facts.manager for node in self.nodes))
         members = {name for manager in managers for name in (*manager.members, *manager.locations)}
         return sorted(members - {host.name for host in self.hosts})
@@ -113,6 +139,8 @@ class ObservedSite:
                 yield f"one of the standbys {', '.join(standby.name for standby in self.primary.standbys)}"
         elif not members and not self.primary and all(host.live.facts.server for host in self.nodes):
             yield "the primary"
+        if self.monitor and not self.monitor_hosts:
+            yield f"the monitor {self.monitor['host']}"
         endpoints = self.patroni.dcs_endpoints if self.patroni else ()
         stores = [endpoint.host for endpoint in endpoints if not self.hosts_at(endpoint.host, node)]
         yield from (f"the DCS member {name}" for name in stores)
@@ -206,6 +234,13 @@ def _find_plain_nodes(hosts: Sequence[SiteHost]) -> None:
     for host, server in servers.items():
         if server and server.system_identifier == chosen:
             host.port = server.port or host_facts(host.files)["port"]
+    # A cluster that was restored from another's backup has the same system identifier.
+    managers = filter(None, (host.live.facts.manager for host in hosts if host.port))
+    if len(scopes := sorted({manager.scope for manager in managers})) > 1:
+        raise ClusterError(
+            f"these hosts run several clusters: {' and '.join(scopes)}",
+            hint="name only the hosts of one cluster",
+        )
 
 
 def _commonest(clusters: Sequence[str]) -> str:
