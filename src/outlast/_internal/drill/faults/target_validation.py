@@ -20,8 +20,8 @@ from outlast._internal.base.errors import ConfigError, UnavailableError, Unsuita
 from outlast._internal.drill.faults.base import Fault, Mechanism
 from outlast._internal.drill.faults.network.net_fault import CLIENT_PREFIX
 from outlast._internal.drill.faults.scope import Scope
-from outlast._internal.drill.faults.targets import aimed_params
-from outlast._internal.lab.interfaces.base import Cluster, HasConsensus, HasMonitor, Role
+from outlast._internal.drill.faults.targets import aimed_params, monitor_hosts
+from outlast._internal.lab.interfaces.base import Cluster, HasConsensus, Role
 from outlast._internal.lab.interfaces.registry import SYSTEMS, is_external, system
 from outlast._internal.lab.interfaces.service import SERVICES
 
@@ -197,8 +197,7 @@ def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
             count = {"dcs-majority": len(dcs) // 2 + 1, "dcs-all": len(dcs)}.get(target, 1)
             return Candidates(target, dcs, count, (Scope.DCS,)), ""
         case "monitor":
-            monitor = (cluster.monitor_node,) if isinstance(cluster, HasMonitor) else ()
-            return Candidates(target, monitor, 1, (Scope.MONITOR,)), ""
+            return Candidates(target, monitor_hosts(cluster), 1, (Scope.MONITOR,)), ""
         case "client":
             clients = tuple(name for name in cluster.lab.hosts if name.startswith(CLIENT_PREFIX))
             return Candidates(

@@ -67,7 +67,7 @@ async def _resolve_one(
         case "dcs-all":
             return _some(tuple(dcs), target)
         case "monitor":
-            return _some((cluster.monitor_node,) if isinstance(cluster, HasMonitor) else (), target)
+            return _some(monitor_hosts(cluster), target)
         case "dcs-leader":
             leader = (
                 await cluster.dcs_leader() if isinstance(cluster, HasConsensus | HasSealedHosts) else None
@@ -125,6 +125,13 @@ def aimed_params(target: str, params: Mapping[str, JSON], cluster: Cluster) -> M
         return params
     check_link_target(target, params)
     return {**params, "peers": ZONE + zones_of(target, cluster.spec.zones)[1]}
+
+
+def monitor_hosts(cluster: Cluster) -> tuple[str, ...]:
+    """Return the host of a cluster's monitor, or () if it has none."""
+    if isinstance(cluster, HasMonitor):
+        return (cluster.monitor_node,)
+    return tuple(service.name for service in cluster.spec.services if service.kind == "monitor")
 
 
 def _some(nodes: tuple[str, ...], target: str) -> tuple[str, ...]:

@@ -468,6 +468,12 @@ class AttachedSpec:
         return tuple(host.name for host in servers or hosts)
 
     @property
+    def monitor_hosts(self) -> tuple[str, ...]:
+        """The machine of the manager's monitor, if it is listed and runs no node."""
+        listed = {member.partition(":")[0] for member in self.dcs} if self.monitor else set()
+        return tuple(name for name in self.host_names[len(self.nodes) :] if self.host(name).address in listed)
+
+    @property
     def faults(self) -> tuple[str, ...]:
         """The names of the faults that are allowed."""
         named = [name for name in self._granted("faults") if name != "all"]
@@ -579,7 +585,10 @@ class AttachedSpec:
             system=ATTACHED,
             nodes=nodes,
             dcs=tuple(NodeSpec(name=name) for name in self.dcs_hosts),
-            services=tuple(ServiceSpec(name=name, kind="host") for name in others),
+            services=tuple(
+                ServiceSpec(name=name, kind="monitor" if name in self.monitor_hosts else "host")
+                for name in others
+            ),
             sync="off" if self.sync == "unknown" else self.sync,
             # ClusterSpec restricts database names, so adapt this one. It is only a label here, because connections
             # use the real name.
