@@ -120,6 +120,23 @@ def test_the_primary_with_the_newer_timeline_is_followed() -> None:
     assert [one.target.name for one in made.writable_nodes()] == ["b", "a"]
 
 
+def test_a_primary_that_is_not_writable_counts_for_split_brain_but_is_not_announced() -> None:
+    made = state()
+    put(made, "b", replace(SAMPLE, timeline=2))
+    made.nodes["b"].write_obstacle = "read-only"
+    made.follow(11 * S)
+    assert set(exposition(made).decode().splitlines()) >= {
+        'outlast_node_primary{node="b"} 1.0',
+        'outlast_node_writable{node="b"} 0.0',
+        'outlast_writable_node_info{node="a"} 1.0',
+        "outlast_primary_changes_total 0.0",
+    }
+
+
+def test_no_outage_is_reported_before_the_first_samples() -> None:
+    assert b"outlast_writable_nodes 0" not in exposition(LabSamples(config()))
+
+
 def test_only_a_candidate_that_streams_and_that_the_manager_would_promote_is_ready() -> None:
     made = state()
     assert made.ready_for_failover() == ["b"], "c is no candidate"
@@ -141,9 +158,9 @@ def test_pg_auto_failover_states_are_exported_with_their_known_codes() -> None:
     made = state("pg_auto_failover")
     made.managers = {"b": manager_sample("secondary", 1, 50, 0.1), "c": manager_sample("demoted", -1, 0, 60)}
     text = exposition(made).decode()
-    assert 'pg_auto_failover_node_state_health_code{node="b"} 1.0' in text
-    assert 'pg_auto_failover_node_state_health_code{node="c"} -1.0' in text
-    assert 'pg_auto_failover_node_state_reported_state_code{node="b"} 2.0' in text
+    assert 'pg_auto_failover_node_state_health_code{node="b",nodename="b"} 1.0' in text
+    assert 'pg_auto_failover_node_state_health_code{node="c",nodename="c"} -1.0' in text
+    assert 'pg_auto_failover_node_state_reported_state_code{node="b",nodename="b"} 2.0' in text
 
 
 def test_the_writable_nodes_metrics_remain_without_a_writable_node() -> None:

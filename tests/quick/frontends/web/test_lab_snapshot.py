@@ -55,6 +55,15 @@ def test_a_failover_gives_its_events_in_order() -> None:
     assert told(taken, back) == ["n1 is now a standby on timeline 2"]
 
 
+def test_a_new_primary_is_announced_once_it_is_writable() -> None:
+    gone = LAB.with_node(replace(LAB.nodes[0], role="silent"))
+    promoted = gone.with_node(NodeSnapshot("n2", "primary", timeline=2, write_obstacle="read-only"))
+    assert told(gone, promoted) == [promoted.trouble] == ["n2 is not writable: read-only"]
+    assert told(promoted, promoted) == []
+    writable = promoted.with_node(NodeSnapshot("n2", "primary", timeline=2))
+    assert told(promoted, writable)[0] == "n2 is now the writable primary on timeline 2"
+
+
 def test_two_writable_nodes_are_reported_as_split_brain() -> None:
     both = LAB.with_node(NodeSnapshot("n2", "primary", timeline=2))
     assert "split brain: n1 and n2 accept writes" in told(LAB, both)

@@ -110,6 +110,17 @@ def test_a_node_that_restarts_as_primary_on_its_timeline_is_not_promoted() -> No
     assert [one.role for one in stretches(history, "n1", 6.0)] == ["primary", "silent", "primary"]
 
 
+def test_a_standbys_timeline_goes_back_only_if_it_follows_an_older_primary() -> None:
+    observations = []
+    for at, (led, reported) in enumerate([(2, 2), (0, 1), (3, 1), (3, 3), (2, 2)]):
+        observations += [
+            seen(at, "n1", "primary" if led else "", led),
+            seen(at + 0.1, "n2", "standby", reported),
+        ]
+    history = Story(steady(0, 5), observations=observations).history()
+    assert [stretch.timeline for stretch in stretches(history, "n2", 5.0)] == [2, 3, 2]
+
+
 def test_buckets_hold_every_op_once_and_quantiles_are_real_latencies() -> None:
     rng = np.random.default_rng(3)
     rows = [Row(i, i * 0.01, float(rng.uniform(0.001, 0.02))) for i in range(1000)]

@@ -11,7 +11,7 @@ from typing import Any, Final, TypeVar
 import psycopg
 
 from outlast._internal.base.clock import deadline_ns, now_ns
-from outlast._internal.base.errors import ClusterError, ConfigError, OutlastError
+from outlast._internal.base.errors import ClusterError, ConfigError, OutlastError, UnavailableError
 from outlast._internal.frontends.api.acked_writes import (
     READ_TIMEOUT_S,
     describe_missing,
@@ -23,7 +23,8 @@ from outlast._internal.frontends.api.loop_thread import LoopThread
 from outlast._internal.lab.interfaces.base import ClusterView, NodeView, Role
 from outlast._internal.postgres.servers.any_encoding import open_connection
 from outlast._internal.postgres.servers.remote_probe import defaults
-from outlast._internal.postgres.servers.views import Connection
+from outlast._internal.postgres.servers.views import Connection, within
+from outlast._internal.postgres.servers.writable import WriteWatch
 
 T = TypeVar("T")
 
@@ -66,6 +67,15 @@ class ClusterHandle(ABC):
     @abstractmethod
     async def _connect(self, database: str | None = None) -> Connection:
         """Connect to the current primary. Raises ClusterError or psycopg.Error."""
+
+    async def _write_obstacle(self) -> str:
+        """Return why the primary is not writable, or "". Raises ClusterError, psycopg.Error or OSError."""
+        try:
+            connection = await self._connect()
+        except UnavailableError:  # The system is not PostgreSQL.
+            return ""
+        async with connection:
+            return await within(connection, WriteWatch(self.endpoints.user).check(connection), READ_TIMEOUT_S)
 
     async def _connect_as_client(self, database: str | None) -> Connection:
         """Connect to the primary with the settings of ``dsn()``. Raises ClusterError."""
@@ -153,7 +163,7 @@ class ClusterHandle(ABC):
 
         Args:
             what: ``healthy`` (every node is up and in its expected role; ``whole`` is an alias), ``writable`` (a
-                node accepts writes), ``failed-over`` (the node that accepts writes is not the one that was primary
+                commit would succeed), ``failed-over`` (the primary is not the node that was primary
                 before the last fault), or a callable. The callable is retried if it raises an error that means the
                 database is unavailable, such as ``OperationalError``.
             timeout_s: The maximum time to wait. The default comes from the cluster's ``Limits``.
@@ -183,7 +193,9 @@ class ClusterHandle(ABC):
                     raise ClusterError(view.missing)
                 return view.primary or asked
             if view.primary is None or view.primary == old:
-                raise ClusterError(f"{view.primary or 'no node'} is accepting writes")
+                raise ClusterError(f"{view.primary or 'no node'} is the primary")
+            if what == "writable" and (obstacle := self._runner.run(self._write_obstacle())):
+                raise ClusterError(f"{view.primary} is not writable: {obstacle}")
             return view.primary
 
         return self._wait_for(reached, f"{self.name} to be {what}", limit if timeout_s is None else timeout_s)

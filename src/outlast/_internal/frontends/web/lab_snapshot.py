@@ -20,6 +20,7 @@ class NodeSnapshot:
             it is unreachable, and "" before the first probe.
         state: The state that the cluster manager reports, or the replication state that the primary reports.
         lag_bytes: The replication lag that the primary reports for this node, or None if it reports none.
+        write_obstacle: Why the node is not writable although it is a primary, or "".
     """
 
     name: str
@@ -30,6 +31,7 @@ class NodeSnapshot:
     timeline: int = 0
     lag_bytes: int | None = None
     sync: str = ""
+    write_obstacle: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,6 +109,9 @@ class LabSnapshot:
             return f"split brain: {' and '.join(primaries)} accept writes"
         if self.primary is None:
             return "the cluster has no primary"
+        for node in self.nodes:
+            if node.name == self.primary and node.write_obstacle:
+                return f"{node.name} is not writable: {node.write_obstacle}"
         if silent:
             return f"{', '.join(silent)} {'is' if len(silent) == 1 else 'are'} unreachable"
         return self.missing
@@ -159,9 +164,15 @@ def log_entries(before: LabSnapshot, now: LabSnapshot) -> Iterator[LogEntry]:
         if key not in open_now:
             yield LogEntry("heal", f"healed {fault.fault} on {', '.join(fault.targets)}")
     leaderless = now.primary is None and now.missing
-    if bool(now.missing) != bool(before.missing) and not leaderless:
-        yield LogEntry("bad", now.missing) if now.missing else LogEntry("good", "the cluster is healthy")
+    if now.missing and not before.missing and not leaderless:
+        yield LogEntry("bad", now.missing)
+    elif _is_healthy(now) and not _is_healthy(before):
+        yield LogEntry("good", "the cluster is healthy")
     yield from run_entries(before.run, now.run)
+
+
+def _is_healthy(scene: LabSnapshot) -> bool:
+    return not scene.missing and not any(node.write_obstacle for node in scene.nodes)
 
 
 def _node_entries(before: NodeSnapshot | None, now: NodeSnapshot) -> Iterator[LogEntry]:
@@ -169,6 +180,11 @@ def _node_entries(before: NodeSnapshot | None, now: NodeSnapshot) -> Iterator[Lo
         return
     if now.role == "silent" and before.role != "silent":
         yield LogEntry("bad", f"{now.name} is unreachable")
+    elif now.role == "primary" and now.write_obstacle:
+        if (before.role, before.write_obstacle) != (now.role, now.write_obstacle):
+            yield LogEntry("bad", f"{now.name} is not writable: {now.write_obstacle}")
+    elif now.role == "primary" and before.write_obstacle:
+        yield LogEntry("role", f"{now.name} is now the writable primary on timeline {now.timeline}")
     elif now.role == "primary" and (before.role != "primary" or now.timeline != before.timeline):
         yield LogEntry("role", f"{now.name} is now the primary on timeline {now.timeline}")
     elif now.role != before.role:

@@ -45,6 +45,7 @@ from outlast._internal.lab.net.base import Rule
 from outlast._internal.monitoring.exporter.sample import QUERY, NodeSample, sample_of
 from outlast._internal.postgres.servers.restricted_functions import allowed_rows
 from outlast._internal.postgres.servers.views import Connection, server_view, within
+from outlast._internal.postgres.servers.writable import WriteWatch
 from outlast._internal.results.history.live import Live, read_live
 
 LOOK_S: Final = 0.33
@@ -174,7 +175,7 @@ class LabWatch:
                     connection = await cluster.connect(
                         name, database=cluster.spec.database, timeout_s=LOOK_TIMEOUT_S
                     )
-                await self._follow(connection, name, as_standby)
+                await self._follow(connection, name, as_standby, WriteWatch(cluster.spec.user))
             except (psycopg.Error, OSError, TimeoutError, OutlastError):
                 self._samples.pop(name, None)
                 self._latest.pop(name, None)
@@ -193,7 +194,7 @@ class LabWatch:
             now = replace(now, nodes=tuple(replace(node, lag_bytes=None) for node in now.nodes))
         self._show(now)
 
-    async def _follow(self, connection: Connection, name: str, as_standby: str) -> None:
+    async def _follow(self, connection: Connection, name: str, as_standby: str, writes: WriteWatch) -> None:
         looks = 0
         while True:
             if looks % FIGURES_EVERY == 0:
@@ -203,9 +204,15 @@ class LabWatch:
                 in_recovery, timeline = sample.in_recovery, sample.timeline
             else:
                 seen = await within(connection, server_view(connection), LOOK_TIMEOUT_S)
-                in_recovery, timeline = seen.in_recovery, seen.timeline
+                in_recovery, timeline = seen.in_recovery, 0 if seen.in_recovery else seen.timeline
             role = as_standby if in_recovery else str(Role.PRIMARY)
-            self._show(self.scene.with_node(replace(self._node(name), role=role, timeline=timeline)))
+            obstacle = (
+                "" if in_recovery else await within(connection, writes.sample(connection), LOOK_TIMEOUT_S)
+            )
+            # A standby keeps its last timeline until a sample shows it streaming, because its control file lags.
+            node = self._node(name)
+            node = replace(node, role=role, timeline=timeline or node.timeline, write_obstacle=obstacle)
+            self._show(self.scene.with_node(node))
             looks += 1
             await asyncio.sleep(LOOK_S)
 

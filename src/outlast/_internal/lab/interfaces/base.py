@@ -104,6 +104,7 @@ class ClusterView:
         ready: Whether the cluster is healthy.
         missing: Why the cluster is not healthy, or "" if it is.
         paused: Whether the cluster manager's automatic actions are paused.
+        writable: Whether a commit on the primary would succeed, or None if that was not checked.
     """
 
     ready: bool
@@ -111,6 +112,7 @@ class ClusterView:
     nodes: tuple[NodeView, ...]
     missing: str = ""
     paused: bool = False
+    writable: bool | None = None
 
     def node(self, name: str) -> NodeView:
         """Return the node with this name. Raises KeyError if there is none."""

@@ -17,6 +17,15 @@ class HasRunNotes(Protocol):
 
 
 @runtime_checkable
+class ChecksWrites(Protocol):
+    """A cluster whose primary may be unable to commit."""
+
+    async def write_obstacle(self, node: str) -> str:
+        """Return why a client's commit on a node would not succeed now, or "". This writes nothing."""
+        ...
+
+
+@runtime_checkable
 class HasSideLogs(Protocol):
     """A cluster whose hosts have logs that do not explain what a database node did, such as a proxy's."""
 

@@ -83,7 +83,7 @@ class AlertCase:
         cause: A description of the failure.
         make: The function that injects the failure.
         expected: The alerts that must fire.
-        allowed: Other alerts that may fire.
+        allowed: Other alerts that may fire. NoPrimary is among them if commits may wait for the failed standby.
         needs: Returns why the case does not apply to a cluster, or "" if it applies.
         spoils: Returns True if the system cannot recover from the failure by itself. Such a case runs last,
             and only in a temporary lab.
@@ -205,14 +205,14 @@ CASES: Final[tuple[AlertCase, ...]] = (
         "a standby receives WAL but does not replay it",
         _replay_stops,
         ("ReplicationLagHigh",),
-        ("FailoverNotReady",),
+        ("FailoverNotReady", "NoPrimary"),
         _servers,
     ),
     AlertCase(
         "PostgreSQL and the cluster manager are killed on a standby",
         _node_dies,
         ("NodeUnhealthy", "ReplicationSlotGrowing"),
-        ("FailoverNotReady",),
+        ("FailoverNotReady", "NoPrimary"),
         _servers,
     ),
     AlertCase(
@@ -226,7 +226,7 @@ CASES: Final[tuple[AlertCase, ...]] = (
         "a standby is promoted while its cluster manager hangs",
         _promoted_by_hand,
         ("MoreThanOnePrimary",),
-        ("FailoverNotReady", "ReplicationSlotGrowing", "ReplicationLagHigh", "NodeUnhealthy"),
+        ("FailoverNotReady", "ReplicationSlotGrowing", "ReplicationLagHigh", "NodeUnhealthy", "NoPrimary"),
         _servers,
         lambda stage: stage.cluster.spec.system not in MENDS,
     ),

@@ -34,7 +34,7 @@ class ExporterConfig:
         dcs: The members of the consensus store (etcd or raftlog).
         monitor: The pg_auto_failover monitor, or None.
         balancer: Pgpool-II, or None.
-        balancer_user: The user that connects to the balancer.
+        balancer_user: The clients' role, which also connects to the balancer.
         user: The exporter's own read-only role.
         passfile: The libpq password file.
         sync: The cluster's synchronous replication mode, from its ``sync`` setting.

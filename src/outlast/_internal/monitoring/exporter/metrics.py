@@ -28,7 +28,6 @@ _COUNTERS: Final = (
     ("rows_read", "rows_read", "rows read by scans in the application database"),
 )
 _GAUGES: Final = (
-    ("timeline", "timeline", "current timeline ID"),
     ("lsn_bytes", "lsn", "WAL position (the write LSN on a primary, the replay LSN on a standby)"),
     ("connections", "connections", "number of client connections"),
     ("connections_max", "connections_max", "maximum number of client connections"),
@@ -93,10 +92,15 @@ def _nodes(state: LabSamples) -> Iterator[Metric]:
     yield _gauge("outlast_node_look_seconds", "duration of the last probe", node,
                  (((node.target.name,), node.took_s) for node in all_nodes))  # fmt: skip
     up = [(watched.target.name, sample) for watched, sample in _up(state)]
-    yield _gauge("outlast_node_writable", "1 if the server accepts writes", node,
+    writable = {watched.target.name for watched in state.writable_nodes()}
+    yield _gauge("outlast_node_writable", "1 if a commit on the server would succeed", node,
+                 (((name,), name in writable) for name, _sample in up))  # fmt: skip
+    yield _gauge("outlast_node_primary", "1 if the server is not in recovery, even if it is not writable", node,
                  (((name,), not sample.in_recovery) for name, sample in up))  # fmt: skip
     yield _gauge("outlast_node_role", "current role of the server, in the role label", ("node", "role"),
                  (((name, "standby" if sample.in_recovery else "primary"), 1) for name, sample in up))  # fmt: skip
+    yield _gauge("outlast_node_timeline", "current timeline ID, unknown on a standby that is not streaming", node,
+                 (((name,), sample.timeline or None) for name, sample in up))  # fmt: skip
     for name, field, about in _GAUGES:
         yield _gauge(f"outlast_node_{name}", about, node,
                      (((watched,), getattr(sample, field)) for watched, sample in up))  # fmt: skip
@@ -135,31 +139,33 @@ def _cluster(state: LabSamples) -> Iterator[Metric]:
     if not state.config.nodes:  # without PostgreSQL servers, there is no primary to report
         return
     none: tuple[str, ...] = ()
+    is_probed = all(node.sample or node.why for node in state.nodes.values())
     yield _gauge(
         "outlast_writable_nodes",
-        "number of nodes that accept writes",
+        "number of nodes on which a commit would succeed",
         none,
-        [((), len(state.writable_nodes()))],
+        [((), len(state.writable_nodes()))] if is_probed else [],
     )
     yield _gauge("outlast_failover_ready_nodes", "number of standbys that are ready to be promoted", none,
                  [((), len(state.ready_for_failover()))])  # fmt: skip
     yield _gauge("outlast_failover_candidates", "number of nodes that are eligible to become primary", none,
                  [((), len(state.config.candidates))])  # fmt: skip
-    yield _counter("outlast_primary_changes", "number of times the primary has changed", none,
+    yield _counter("outlast_primary_changes", "number of times that another node has become writable", none,
                    [((), state.changes)])  # fmt: skip
     if state.followed is None:
         return
     # These metrics follow the primary. While there is none, they keep the last primary's values.
     followed = state.nodes[state.followed]
-    yield _gauge("outlast_writable_up", "1 if the cluster has a primary", none,
+    yield _gauge("outlast_writable_up", "1 if the cluster has a writable primary", none,
                  [((), state.writable is not None)])  # fmt: skip
-    yield _gauge("outlast_writable_node_info", "current or most recent primary, in the node label", ("node",),
-                 [((state.followed,), 1)])  # fmt: skip
+    yield _gauge("outlast_writable_node_info", "most recent writable primary, in the node label", ("node",),
+                 [((state.last_writable or state.followed,), 1)])  # fmt: skip
     yield _gauge("outlast_writable_age_seconds", "time since the primary was last sampled", none,
                  [((), seconds_between(followed.sampled_ns, now_ns()))])  # fmt: skip
     sample = followed.sample
     assert sample is not None
-    for name, field, about in (*_GAUGES, ("active_reads", "reading", "number of active read queries"),
+    for name, field, about in (*_GAUGES, ("timeline", "timeline", "current timeline ID"),
+                               ("active_reads", "reading", "number of active read queries"),
                                ("active_writes", "writing", "number of active write queries")):  # fmt: skip
         yield _gauge(f"outlast_writable_{name}", f"{about} (primary only)", none,
                      [((), getattr(sample, field))])  # fmt: skip
@@ -178,8 +184,8 @@ def _managers(state: LabSamples) -> Iterator[Metric]:
     yield _gauge("outlast_manager_state", "node state reported by the cluster manager, in the state label",
                  ("node", "state"), (((name, sample.state), 1) for name, sample in said))  # fmt: skip
     for metric in probes_of(state.config.system).metrics:
-        rows = (((name,), getattr(sample, metric.field)) for name, sample in said)
-        yield (_counter if metric.is_counter else _gauge)(metric.name, metric.about, node, rows)
+        rows = (((name,) * len(metric.labels), getattr(sample, metric.field)) for name, sample in said)
+        yield (_counter if metric.is_counter else _gauge)(metric.name, metric.about, metric.labels, rows)
 
 
 def _store(state: LabSamples) -> Iterator[Metric]:

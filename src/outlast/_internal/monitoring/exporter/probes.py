@@ -29,12 +29,18 @@ class ManagerProbe(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class ManagerMetric:
-    """A per-node metric that only one system has. ``field`` is the ``ManagerSample`` attribute with its value."""
+    """A per-node metric that only one system has.
+
+    Attributes:
+        field: The ``ManagerSample`` attribute with its value.
+        labels: The labels, each of which holds the node's name.
+    """
 
     name: str
     about: str
     field: str
     is_counter: bool = False
+    labels: tuple[str, ...] = ("node",)
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,12 +12,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, Final
 
-from outlast._internal.postgres.servers.views import LSN, TIMELINE
+from outlast._internal.postgres.servers.views import CURRENT_TIMELINE, LSN
 from outlast._internal.postgres.servers.wal_consumers import STANDBYS
 
 QUERY: Final = f"""
 SELECT pg_is_in_recovery(),
-       {TIMELINE},
+       {CURRENT_TIMELINE},
        ({LSN} - '0/0'::pg_lsn)::int8,
        (SELECT count(*) FROM pg_stat_wal_receiver WHERE status = 'streaming'),
        (SELECT coalesce(json_agg(json_build_array(application_name, client_addr, state, sync_state,
@@ -71,6 +71,7 @@ class NodeSample:
     """One sample of a server. Counters are PostgreSQL's cumulative values.
 
     Attributes:
+        timeline: The current timeline, or 0 on a standby that is not streaming.
         lsn: The write position on a primary, or the replay position on a standby, in bytes.
     """
 

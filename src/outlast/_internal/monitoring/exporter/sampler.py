@@ -20,6 +20,7 @@ from outlast._internal.monitoring.exporter.probes import LOOK_TIMEOUT_S, StorePr
 from outlast._internal.monitoring.exporter.sample import QUERY, sample_of
 from outlast._internal.monitoring.exporter.sql_probe import SqlProbe
 from outlast._internal.monitoring.exporter.state import LabSamples, NodeSamples
+from outlast._internal.postgres.servers.writable import WriteWatch
 from outlast._internal.results.history.live import read_live
 
 WHY_CHARS_MAX: Final = 160
@@ -56,12 +57,15 @@ class Sampler:
         probe = SqlProbe(
             node.target, dbname=config.database, user=config.user, passfile=config.passfile, options=options
         )
+        writes = WriteWatch(config.balancer_user)
         while True:
             await self._next_round()
             start = now_ns()
             try:
                 (row,) = await probe.rows(QUERY)
-                node.sample, node.sampled_ns = sample_of(row), now_ns()
+                sample = sample_of(row)
+                node.write_obstacle = "" if sample.in_recovery else await probe.ask(writes.sample)
+                node.sample, node.sampled_ns = sample, now_ns()
                 node.is_up, node.why = True, ""
             except (psycopg.Error, OSError, TimeoutError) as error:
                 node.downs += node.is_up

@@ -1,13 +1,16 @@
 """The metrics exporter's SQL connection to a PostgreSQL server, a pg_auto_failover monitor or a load balancer."""
 
 import asyncio
-from typing import Any
+from collections.abc import Callable, Coroutine
+from typing import Any, TypeVar
 
 import psycopg
 
 from outlast._internal.monitoring.exporter.config import ExporterTarget
 from outlast._internal.monitoring.exporter.probes import LOOK_TIMEOUT_S
-from outlast._internal.postgres.servers.views import Connection, fetch_within
+from outlast._internal.postgres.servers.views import Connection, fetch_rows, within
+
+T = TypeVar("T")
 
 
 class SqlProbe:
@@ -23,6 +26,10 @@ class SqlProbe:
 
     async def rows(self, query: str) -> list[tuple[Any, ...]]:
         """Return a query's rows. Raises psycopg.Error, or OSError, which includes a timeout."""
+        return await self.ask(lambda connection: fetch_rows(connection, query))
+
+    async def ask(self, read: Callable[[Connection], Coroutine[Any, Any, T]]) -> T:
+        """Call ``read`` with the connection. Raises the same errors as ``rows``."""
         if self._target is None:
             raise ConnectionError("the cluster has no such member")
         if self._connection is None:
@@ -31,7 +38,7 @@ class SqlProbe:
                     host=self._target.address, port=self._target.port, **self._login
                 )
         try:
-            return await fetch_within(self._connection, query, LOOK_TIMEOUT_S)
+            return await within(self._connection, read(self._connection), LOOK_TIMEOUT_S)
         except (psycopg.Error, OSError):
             self._connection.pgconn.finish()
             self._connection = None

@@ -33,6 +33,7 @@ class NodeSamples:
         is_up: Whether the last probe succeeded.
         sample: The last successful sample, which is kept while the server is down.
         why: The first line of the last probe's error, or "".
+        write_obstacle: Why the server is not writable although it is a primary, or "".
     """
 
     target: ExporterTarget
@@ -42,6 +43,7 @@ class NodeSamples:
     took_s: float = 0.0
     why: str = ""
     downs: int = 0
+    write_obstacle: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,7 +101,13 @@ class LagSample:
 
 @dataclass(slots=True)
 class LabSamples:
-    """The latest samples of everything in a lab."""
+    """The latest samples of everything in a lab.
+
+    Attributes:
+        primary: The primary on the newest timeline, or None. ``followed`` keeps its last value.
+        writable: The writable node on the newest timeline, or None. ``last_writable`` keeps its last value.
+        changes: How often another node has become the writable one.
+    """
 
     config: ExporterConfig
     nodes: dict[str, NodeSamples] = field(default_factory=dict)
@@ -114,33 +122,42 @@ class LabSamples:
     _timeline: int = 0
     _last_sample: NodeSample | None = None
     _offsets: dict[str, float] = field(default_factory=dict)
+    primary: str | None = None
+    last_writable: str | None = None
 
     def __post_init__(self) -> None:
         self.nodes = {target.name: NodeSamples(target) for target in self.config.nodes}
 
     def writable_nodes(self) -> list[NodeSamples]:
-        """Return the nodes that accept writes, sorted by timeline and then WAL position, highest first."""
-        writable = [
+        """Return the primaries on which a commit would succeed."""
+        return [node for node in self.primaries() if not node.write_obstacle]
+
+    def primaries(self) -> list[NodeSamples]:
+        """Return the nodes that are not in recovery, sorted by timeline and then WAL position, highest first."""
+        primaries = [
             node for node in self.nodes.values() if node.is_up and node.sample and not node.sample.in_recovery
         ]
-        return sorted(writable, key=lambda node: _rank(node.sample), reverse=True)
+        return sorted(primaries, key=lambda node: _rank(node.sample), reverse=True)
 
     def follow(self, at_ns: int) -> None:
-        """Record the current primary and its WAL position."""
-        there = self.writable_nodes()
-        self.writable = there[0].target.name if there else None
+        """Record the writable node, the current primary and its WAL position."""
+        self.writable = next((node.target.name for node in self.writable_nodes()), None)
+        if self.writable is not None:
+            self.changes += self.last_writable not in (None, self.writable)
+            self.last_writable = self.writable
+        there = self.primaries()
+        self.primary = there[0].target.name if there else None
         if not there:
             return
         sample = there[0].sample
         assert sample is not None
         for name in _COUNTED if self._last_sample else ():
             fall = (getattr(self._last_sample, name) or 0) - (getattr(sample, name) or 0)
-            if fall > 0 or self.writable != self.followed:
+            if fall > 0 or self.primary != self.followed:
                 self._offsets[name] = self._offsets.get(name, 0) + fall
         self._last_sample = sample
-        if self.writable != self.followed or sample.timeline != self._timeline:
-            self.changes += self.writable != self.followed and self.followed is not None
-            self.followed, self.followed_since_ns, self._timeline = self.writable, at_ns, sample.timeline
+        if self.primary != self.followed or sample.timeline != self._timeline:
+            self.followed, self.followed_since_ns, self._timeline = self.primary, at_ns, sample.timeline
             # Drop the old primary's WAL positions that are ahead of the new primary, because that WAL will
             # never be replayed.
             while self._positions and self._positions[-1][1] > sample.lsn:
@@ -180,7 +197,7 @@ class LabSamples:
 
     def standby_row(self, node: str) -> StandbySample | None:
         """Return a standby's row in the current primary's pg_stat_replication, or None."""
-        primary = self.nodes[self.writable].sample if self.writable else None
+        primary = self.nodes[self.primary].sample if self.primary else None
         if primary is None:
             return None
         address = self.nodes[node].target.address
@@ -195,10 +212,10 @@ class LabSamples:
         """
         ready = []
         for name, state in self.nodes.items():
-            if name not in self.config.candidates or name == self.writable or not state.is_up:
+            if name not in self.config.candidates or name == self.primary or not state.is_up:
                 continue
             sample = state.sample
-            if sample is None or not sample.in_recovery or not (sample.is_streaming or self.writable is None):
+            if sample is None or not sample.in_recovery or not (sample.is_streaming or self.primary is None):
                 continue
             manager = self.managers.get(name)
             if manager is not None and not (manager.is_up and manager.can_promote is not False):

@@ -18,22 +18,23 @@ groups:
           summary: "{{ $labels.node }} is unreachable"
           action: "check that the host is powered on and PostgreSQL is running: outlast status"
       - alert: NoPrimary
-        expr: outlast_writable_nodes == 0
+        # A failed scrape must not resolve the alert.
+        expr: last_over_time(outlast_writable_nodes[1m]) == 0
         for: 5s
         labels: {severity: critical}
         annotations:
-          summary: "the cluster has no primary"
+          summary: "the cluster has no writable primary"
           action: "if this lasts longer than a normal failover, check the cluster manager and the consensus store: outlast status"
       - alert: MoreThanOnePrimary
-        expr: outlast_writable_nodes > 1
+        expr: sum(outlast_node_primary) > 1
         for: 2s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} nodes are accepting writes at the same time (split brain)"
+          summary: "{{ $value }} nodes are primaries at the same time (split brain)"
           action: "stop every primary except the one on the newest timeline; writes that the others accepted after the split will be lost"
       - alert: FailoverNotReady
         expr: >-
-          outlast_failover_ready_nodes == 0 and on () outlast_writable_nodes > 0
+          outlast_failover_ready_nodes == 0 and on () sum(outlast_node_primary) > 0
           and on () outlast_failover_candidates > 1
         for: 5s
         labels: {severity: warning}
@@ -43,7 +44,7 @@ groups:
       - alert: ReplicationSlotGrowing
         expr: >-
           ((outlast_slot_active == 0 and delta(outlast_slot_retained_bytes[6s]) > 0)
-          or outlast_slot_retained_bytes > 1073741824) and on (node) outlast_node_writable == 1
+          or outlast_slot_retained_bytes > 1073741824) and on (node) outlast_node_primary == 1
         for: 5s
         labels: {severity: warning}
         annotations:

@@ -7,8 +7,8 @@ tests:
     input_series:
       - {series: 'outlast_node_up{node="a"}', values: "1x120"}
       - {series: 'outlast_node_up{node="b"}', values: "1x120"}
-      - {series: 'outlast_node_writable{node="a"}', values: "1x40 0x80"}
-      - {series: 'outlast_node_writable{node="b"}', values: "0x42 1x78"}
+      - {series: 'outlast_node_primary{node="a"}', values: "1x40 0x80"}
+      - {series: 'outlast_node_primary{node="b"}', values: "0x42 1x78"}
       - {series: 'outlast_node_lag_seconds{node="b"}', values: "0+0.1x20 0x100"}
       - {series: 'outlast_node_lag_bytes{node="b"}', values: "0+100000x20 0x100"}
       - {series: 'outlast_writable_nodes', values: "1x40 0x2 1x80"}
@@ -72,10 +72,10 @@ tests:
               summary: "b is unreachable"
               action: "check that the host is powered on and PostgreSQL is running: outlast status"
 
-  - name: the cluster has no primary for longer than a switchover lasts
+  - name: the cluster has no writable primary for longer than a switchover lasts, and one scrape fails
     interval: 1s
     input_series:
-      - {series: 'outlast_writable_nodes', values: "1x10 0x20 1x20"}
+      - {series: 'outlast_writable_nodes', values: "1x10 0x3 stale 0x15 1x20"}
     alert_rule_test:
       - {eval_time: 14s, alertname: NoPrimary}
       - {eval_time: 45s, alertname: NoPrimary}
@@ -84,13 +84,14 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: "the cluster has no primary"
+              summary: "the cluster has no writable primary"
               action: "if this lasts longer than a normal failover, check the cluster manager and the consensus store: outlast status"
 
-  - name: two nodes take writes
+  - name: two nodes are primaries, writable or not
     interval: 1s
     input_series:
-      - {series: 'outlast_writable_nodes', values: "1x10 2x10 1x20"}
+      - {series: 'outlast_node_primary{node="a"}', values: "1x42"}
+      - {series: 'outlast_node_primary{node="b"}', values: "0x10 1x10 0x20"}
     alert_rule_test:
       - {eval_time: 10s, alertname: MoreThanOnePrimary}
       - {eval_time: 30s, alertname: MoreThanOnePrimary}
@@ -99,13 +100,13 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: "2 nodes are accepting writes at the same time (split brain)"
+              summary: "2 nodes are primaries at the same time (split brain)"
               action: "stop every primary except the one on the newest timeline; writes that the others accepted after the split will be lost"
 
   - name: no standby could take over; a cluster of one has none to lose
     interval: 1s
     input_series:
-      - {series: 'outlast_writable_nodes', values: "1x40"}
+      - {series: 'outlast_node_primary{node="a"}', values: "1x40"}
       - {series: 'outlast_failover_ready_nodes', values: "2x10 0x30"}
       - {series: 'outlast_failover_candidates', values: "3x20 1x20"}
     alert_rule_test:
@@ -122,7 +123,7 @@ tests:
   - name: while there is no primary, that is the alert, and not that nobody could take over
     interval: 1s
     input_series:
-      - {series: 'outlast_writable_nodes', values: "0x40"}
+      - {series: 'outlast_node_primary{node="a"}', values: "0x40"}
       - {series: 'outlast_failover_ready_nodes', values: "0x40"}
       - {series: 'outlast_failover_candidates', values: "3x40"}
     alert_rule_test:
@@ -131,8 +132,8 @@ tests:
   - name: a slot without a reader that keeps ever more; one that keeps the same stays quiet, and so does a standby's
     interval: 1s
     input_series:
-      - {series: 'outlast_node_writable{node="a"}', values: "1x60"}
-      - {series: 'outlast_node_writable{node="b"}', values: "0x60"}
+      - {series: 'outlast_node_primary{node="a"}', values: "1x60"}
+      - {series: 'outlast_node_primary{node="b"}', values: "0x60"}
       - {series: 'outlast_slot_active{node="a",slot="gone"}', values: "1x10 0x50"}
       - {series: 'outlast_slot_retained_bytes{node="a",slot="gone"}', values: "0x10 0+1000x50"}
       - {series: 'outlast_slot_active{node="a",slot="idle"}', values: "0x60"}

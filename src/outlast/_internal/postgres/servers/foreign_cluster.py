@@ -46,6 +46,7 @@ class ForeignCluster:
         failover: The expected data loss of the best possible failover.
         failovers: For each standby, the expected data loss if it were promoted.
         remarks: Warnings about current or likely problems.
+        write_obstacle: Why the primary is not writable, or "" if it is or if that was not checked.
     """
 
     asked: tuple[str, ...]
@@ -60,9 +61,10 @@ class ForeignCluster:
     failover: ExpectedLoss
     failovers: tuple[ExpectedLoss, ...]
     remarks: tuple[str, ...]
+    write_obstacle: str = ""
 
 
-async def inspect_cluster(dsn: str) -> ForeignCluster:
+async def inspect_cluster(dsn: str, *, checks_writes: bool = False) -> ForeignCluster:
     """Inspect the cluster behind a libpq connection string, which may list several hosts.
 
     The servers are queried concurrently, each with a timeout.
@@ -72,8 +74,8 @@ async def inspect_cluster(dsn: str) -> ForeignCluster:
         ClusterError: No server responds. The message includes each server's error.
     """
     hosts = servers_of(dsn)
-    seen = list(await asyncio.gather(*(ask(host) for host in hosts)))
-    seen += await _follow(seen, hosts)
+    seen = list(await asyncio.gather(*(ask(host, checks_writes=checks_writes) for host in hosts)))
+    seen += await _follow(seen, hosts, checks_writes=checks_writes)
     if all(sighting.survey is None for sighting in seen):
         reasons = "; ".join(f"{sighting.place}: {sighting.error}" for sighting in seen)
         raise ClusterError(
@@ -126,6 +128,7 @@ def describe(asked: tuple[str, ...], seen: Sequence[ProbedServer], later: Survey
         failover=loss,
         failovers=losses,
         remarks=tuple(remarks),
+        write_obstacle=newest[0].write_obstacle if newest else "",
     )
 
 
@@ -392,7 +395,7 @@ def _of_settings(facts: Survey) -> list[str]:
         waited_for = [sender.name for sender in senders if sender.sync in WAITED_FOR]
         if not waited_for:
             remarks.append(
-                f"writes are blocked: no connected standby matches synchronous_standby_names ({names})"
+                f"synchronous writes are blocked: no connected standby matches synchronous_standby_names ({names})"
             )
         elif all(standby.sync in WAITED_FOR for standby in facts.standbys):
             remarks.append(
@@ -401,7 +404,9 @@ def _of_settings(facts: Survey) -> list[str]:
     return remarks
 
 
-async def _follow(seen: Sequence[ProbedServer], hosts: Sequence[Mapping[str, str]]) -> list[ProbedServer]:
+async def _follow(
+    seen: Sequence[ProbedServer], hosts: Sequence[Mapping[str, str]], *, checks_writes: bool
+) -> list[ProbedServer]:
     """Query the upstream servers and standbys that the known servers report.
 
     Nothing is queried if all known hosts are local. Such a cluster is presumably on another network, behind forwarded
@@ -423,7 +428,10 @@ async def _follow(seen: Sequence[ProbedServer], hosts: Sequence[Mapping[str, str
                 wanted[place] = None
     common = {key: value for key, value in hosts[0].items() if key not in ("host", "hostaddr", "port")}
     asked = [
-        ask({**common, "host": host, "port": str(port), "require_auth": "!password"})
+        ask(
+            {**common, "host": host, "port": str(port), "require_auth": "!password"},
+            checks_writes=checks_writes,
+        )
         for host, port in list(wanted)[:SERVERS_MAX]
     ]
     sightings = await asyncio.gather(*asked)

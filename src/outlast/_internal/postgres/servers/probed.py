@@ -24,6 +24,7 @@ from outlast._internal.postgres.servers import views
 from outlast._internal.postgres.servers.commits import FLUSHED_WRITE, WRITE, commits_async
 from outlast._internal.postgres.servers.commits import durability as durability
 from outlast._internal.postgres.servers.markers import TableMarkers
+from outlast._internal.postgres.servers.remote_probe import one_line
 from outlast._internal.postgres.servers.restricted_functions import (
     POSITIONS,
     RECEIVER,
@@ -34,6 +35,7 @@ from outlast._internal.postgres.servers.restricted_functions import (
 )
 from outlast._internal.postgres.servers.timeline_marks import sees_replication, with_marked_timeline
 from outlast._internal.postgres.servers.views import Connection, fetch_within, within
+from outlast._internal.postgres.servers.writable import STALL_S, WriteWatch
 from outlast._internal.results.history.history import NO_POSITION, NodeObservation
 
 T = TypeVar("T")
@@ -113,6 +115,15 @@ class ProbedServers(ABC):
             return connection
 
         return await probe((id(self), node), connect, ask, psycopg.Error)
+
+    async def write_obstacle(self, node: str) -> str:
+        """Return why a client's commit on a node would not succeed now, or ""."""
+        spec, timeout_s = cast("Cluster", self).spec, scaled(LOOK_TIMEOUT_S)
+        try:
+            async with await self.connect(node, database=spec.database, timeout_s=timeout_s) as connection:
+                return await within(connection, WriteWatch(spec.user).check(connection), STALL_S + timeout_s)
+        except (psycopg.Error, OSError, HostError) as error:
+            return one_line(error)
 
     def markers(self) -> TableMarkers:
         """Return a new writer of the tour's markers."""

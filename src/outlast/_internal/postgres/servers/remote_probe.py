@@ -16,6 +16,7 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.postgres.servers.any_encoding import open_connection
 from outlast._internal.postgres.servers.dsn import per_host
 from outlast._internal.postgres.servers.inspection import Survey, survey
+from outlast._internal.postgres.servers.writable import WriteWatch
 
 CONNECT_TIMEOUT_S: Final = 3
 LOOK_TIMEOUT_S: Final = 10.0
@@ -30,6 +31,7 @@ class ProbedServer:
         survey: The server's state, or None if the probe failed.
         error: Why the probe failed.
         name: The caller's name for the server, or "".
+        write_obstacle: Why the server is not writable, or "" if it is or if that was not checked.
     """
 
     host: str
@@ -37,6 +39,7 @@ class ProbedServer:
     survey: Survey | None
     error: str = ""
     name: str = ""
+    write_obstacle: str = ""
 
     @property
     def place(self) -> str:
@@ -106,7 +109,7 @@ def defaults(service: str | None = None) -> dict[str, str]:
     return {option.keyword.decode(): option.val.decode() for option in options if option.val}
 
 
-async def ask(params: Mapping[str, str], name: str = "") -> ProbedServer:
+async def ask(params: Mapping[str, str], name: str = "", *, checks_writes: bool = False) -> ProbedServer:
     """Probe a server with a timeout. A failure is returned in the result's ``error`` instead of being raised."""
     host, port = params["host"], int(params["port"])
     settings = {
@@ -119,7 +122,13 @@ async def ask(params: Mapping[str, str], name: str = "") -> ProbedServer:
         async with asyncio.timeout(LOOK_TIMEOUT_S):
             connection = await open_connection(make_conninfo("", **settings), prepare_threshold=None)
             try:
-                return ProbedServer(host, port, await survey(connection), name=name)
+                facts, obstacle = await survey(connection), ""
+                if checks_writes:
+                    await connection.set_autocommit(
+                        True
+                    )  # A transaction would keep seeing the same statistics.
+                    obstacle = await WriteWatch().check(connection)
+                return ProbedServer(host, port, facts, name=name, write_obstacle=obstacle)
             finally:
                 await connection.close()
     except TimeoutError:

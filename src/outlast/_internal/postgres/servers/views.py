@@ -28,16 +28,22 @@ from outlast._internal.postgres.servers.wal_consumers import STANDBYS
 T = TypeVar("T")
 
 WRITTEN_TIMELINE: Final = "('x' || substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8))::bit(32)::int"
+_STREAMED_TIMELINE: Final = "(SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming')"
 
 # On a primary, the timeline comes from the current WAL file. On a standby, it comes from the WAL receiver, or
 # from the minimum recovery point in the control file if the standby is not streaming.
 TIMELINE: Final = f"""
        CASE WHEN pg_is_in_recovery()
-            THEN coalesce((SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming'),
+            THEN coalesce({_STREAMED_TIMELINE},
                           (SELECT min_recovery_end_timeline FROM pg_control_recovery()),
                           (SELECT timeline_id FROM pg_control_checkpoint()))
             ELSE {WRITTEN_TIMELINE}
        END"""
+
+CURRENT_TIMELINE: Final = (
+    f"CASE WHEN pg_is_in_recovery() THEN {_STREAMED_TIMELINE} ELSE {WRITTEN_TIMELINE} END"
+)
+"""SQL for the timeline without the control file, which lags. It is NULL on a standby that is not streaming."""
 
 LSN: Final = """
 CASE WHEN pg_is_in_recovery() THEN coalesce(pg_last_wal_replay_lsn(), '0/0') ELSE pg_current_wal_lsn() END
@@ -195,10 +201,11 @@ async def within(connection: Connection, work: Coroutine[Any, Any, T], timeout_s
 
 async def fetch_within(connection: Connection, query: str, timeout_s: float) -> list[tuple[Any, ...]]:
     """Return a query's rows. Raises psycopg.Error, or TimeoutError, after which the connection is unusable."""
-    return await within(connection, _rows(connection, query), timeout_s)
+    return await within(connection, fetch_rows(connection, query), timeout_s)
 
 
-async def _rows(connection: Connection, query: str) -> list[tuple[Any, ...]]:
+async def fetch_rows(connection: Connection, query: str) -> list[tuple[Any, ...]]:
+    """Return a query's rows. The caller must bound the wait with ``within``."""
     return await (await connection.execute(query.encode())).fetchall()
 
 

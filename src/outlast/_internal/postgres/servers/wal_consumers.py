@@ -1,4 +1,4 @@
-"""Distinguishes standbys from other clients in pg_stat_replication. Query that view only through this module.
+"""Distinguishes standbys from other clients in pg_stat_replication. Find standbys only through this module.
 
 A standby reports a replay position. pg_receivewal, which Barman also uses, never reports one, whatever its
 application_name is. A logical consumer reports one, but is connected to a database. A user without pg_monitor

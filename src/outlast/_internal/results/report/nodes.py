@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
 from itertools import zip_longest
 from typing import Final
 
@@ -45,7 +45,7 @@ def node_names(history: History) -> tuple[str, ...]:
 
 def stretches(history: History, node: str, end_s: float) -> tuple[Stretch, ...]:
     """Return a node's states until ``end_s``, as the node itself reported them. O(observations)."""
-    mine = [look for look in history.observations if look.source == "node" and look.node == node]
+    mine = list(_samples_of(history, node))
     story: list[Stretch] = []
     for look, following in zip_longest(mine, mine[1:]):
         at_s = seconds_in(history, look.at_ns)
@@ -56,6 +56,27 @@ def stretches(history: History, node: str, end_s: float) -> tuple[Stretch, ...]:
         if seen_until_s < until_s:
             _extend(story, Stretch(seen_until_s, until_s, "unseen", 0))
     return tuple(story)
+
+
+def _samples_of(history: History, node: str) -> Iterator[NodeObservation]:
+    """Yield a node's samples, with stale timelines corrected.
+
+    A standby that is not streaming reports the timeline in its control file, which lags. An older timeline is
+    real only if the newest primary is on it, as after a rewind.
+    """
+    led: dict[str, int] = {}
+    timeline = 0
+    for look in history.observations:
+        if look.source != "node":
+            continue
+        led[look.node] = look.timeline if look.role == "primary" else 0
+        if look.node != node:
+            continue
+        if look.role == "standby" and look.timeline < timeline and look.timeline != max(led.values()):
+            yield replace(look, timeline=timeline)
+        else:
+            timeline = look.timeline or timeline
+            yield look
 
 
 def lock_stretches(history: History, end_s: float) -> tuple[tuple[float, float, str], ...]:

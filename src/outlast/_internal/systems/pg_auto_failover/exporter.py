@@ -91,16 +91,21 @@ def manager_sample(state: str, health: int, priority: int, silent_s: float) -> M
     )
 
 
+_LABELS: Final = ("node", "nodename")
+"""Existing dashboards use ``nodename``, which is the column in the monitor's table."""
+
 _METRICS: Final = (
     ManagerMetric(
         "pg_auto_failover_node_state_health_code",
         "node health according to the monitor: -1 unknown, 0 unhealthy, 1 healthy",
         "health",
+        labels=_LABELS,
     ),
     ManagerMetric(
         "pg_auto_failover_node_state_reported_state_code",
         "numeric code of the state that the node reported",
         "state_code",
+        labels=_LABELS,
     ),
 )
 PROBES: Final = SystemProbes(PgAutoFailoverProbe, metrics=_METRICS)

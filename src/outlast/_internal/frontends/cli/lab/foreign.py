@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import TYPE_CHECKING
 
 from outlast._internal.frontends.cli.console import OUT, table
 from outlast._internal.frontends.cli.lab.node_lines import shown_role
 from outlast._internal.frontends.cli.output import print_json, say
+from outlast._internal.lab.clusters.shown_view import with_write_obstacle
+from outlast._internal.lab.interfaces.base import ClusterView
 from outlast._internal.postgres.servers.failover_cost import ExpectedLoss
 from outlast._internal.postgres.servers.foreign_cluster import ForeignCluster, inspect_cluster
 from outlast._internal.results.report.literal import literal_text
@@ -17,10 +19,13 @@ if TYPE_CHECKING:
 
 
 async def status_of(dsn: str, *, as_json: bool) -> int:
-    """Print the status of the cluster at a DSN. Return 0 if it is healthy and has one primary, and 1 otherwise."""
-    cluster = await inspect_cluster(dsn)
+    """Print the status of the cluster at a DSN. Return 0 if it is healthy and writable, and 1 otherwise."""
+    cluster = await inspect_cluster(dsn, checks_writes=True)
+    view = ClusterView(cluster.ready, cluster.primary, cluster.nodes, cluster.missing)
+    view = with_write_obstacle(view, cluster.write_obstacle)
+    cluster = replace(cluster, ready=view.ready, missing=view.missing, nodes=view.nodes)
     if as_json:
-        print_json(document(cluster))
+        print_json(document(cluster) | {"writable": view.writable})
     else:
         _print_status(cluster)
     return 0 if cluster.ready else 1

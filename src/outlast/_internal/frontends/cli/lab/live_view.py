@@ -17,6 +17,7 @@ from outlast._internal.base.errors import OutlastError
 from outlast._internal.drill.faults import journal
 from outlast._internal.frontends.cli.console import Reporter, Watcher, table
 from outlast._internal.frontends.cli.lab.node_lines import headline, node_rows
+from outlast._internal.lab.clusters.shown_view import shown_view
 from outlast._internal.lab.interfaces.base import Cluster, ClusterView
 from outlast._internal.results.history.live import Live, read_live
 from outlast._internal.results.report.literal import literal_text
@@ -58,13 +59,15 @@ class Watched:
         The summary omits rates and counts, so that it changes only when something has happened.
         """
         cluster = self._cluster
-        view = await cluster.view()
+        view = await shown_view(cluster, await cluster.view())
         live = read_live(cluster.lab.folder)
         if live is not None and not live.is_running:
             live = None
         faults = self._faults()
         parts: list[RenderableType] = [node_table(view)]
         phrases = [_node_words(view)]
+        if view.writable is False:
+            phrases.append("not writable")
         if live is not None:
             self._rates.append(live.rate_per_s)
             parts += [Text(""), self._run(live)]

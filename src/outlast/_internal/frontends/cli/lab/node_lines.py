@@ -66,7 +66,7 @@ def shown_role(node: NodeView) -> str:
 
     An unreachable server is recorded as a standby, but may have been the primary, so it is shown as "unknown".
     """
-    is_silent = node.role is Role.STANDBY and node.state == "unreachable" and not node.timeline
+    is_silent = node.role is Role.STANDBY and node.state == "unreachable" and not (node.timeline or node.lsn)
     return "unknown" if is_silent else node.role
 
 

@@ -18,6 +18,7 @@ from outlast._internal.frontends.cli.options import Duration, json_option, lab_o
 from outlast._internal.frontends.cli.output import asynchronous, print_json, say
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.lab.clusters.service_registry import balancer_views, watcher_addresses, with_services
+from outlast._internal.lab.clusters.shown_view import shown_view
 from outlast._internal.lab.interfaces.base import Cluster, ClusterView, NodeView, Role
 
 if TYPE_CHECKING:
@@ -58,7 +59,7 @@ async def status(lab: str | None, dsn: str | None, watch: bool, for_s: float | N
         with contextlib.suppress(asyncio.CancelledError), Watcher() as show:
             await watch_lab(cluster, end_ns, show)
         return 0
-    view = await with_services(cluster)
+    view = await shown_view(cluster, await with_services(cluster))
     if as_json:
         from outlast._internal.lab.routes.registry import routes
 
@@ -70,6 +71,7 @@ async def status(lab: str | None, dsn: str | None, watch: bool, for_s: float | N
                 "profile": cluster.spec.profile,
                 "ready": view.ready,
                 "primary": view.primary,
+                "writable": view.writable,
                 "paused": view.paused,
                 "nodes": node_documents(view, cluster),
                 "balancers": [asdict(balancer) for balancer in balancer_views(cluster, view)],

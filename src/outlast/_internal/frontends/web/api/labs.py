@@ -18,6 +18,7 @@ from outlast._internal.frontends.web.api.models import (
     SwitchoverRequest,
 )
 from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters.shown_view import shown_view
 
 router = APIRouter(prefix="/api/v1/labs")
 
@@ -41,14 +42,14 @@ async def labs() -> dict[str, list[str]]:
 async def status(lab: Lab) -> dict[str, Any]:
     """Get a lab's nodes, with some of the fields of ``outlast status --json``."""
     cluster = lookup.attach(lab, lookup.LOOK)
-    view = await cluster.view()
+    view = await shown_view(cluster, await cluster.view())
     nodes = [
         {"name": node.name, "role": node.role, "state": node.state, "healthy": node.healthy, "timeline": node.timeline,
          "lsn": node.lsn, "lag_bytes": node.lag_bytes, "sync": node.sync}
         for node in view.nodes
     ]  # fmt: skip
     shown = {"lab": lab, "system": cluster.spec.system, "ready": view.ready, "primary": view.primary}
-    return {**shown, "nodes": nodes}
+    return {**shown, "writable": view.writable, "nodes": nodes}
 
 
 @router.get("/{lab}/faults")

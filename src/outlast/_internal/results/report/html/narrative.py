@@ -222,11 +222,7 @@ def _change(node: str, before: Stretch, now: Stretch, led: int, names: RoleNames
 
 
 def _followers(history: History, end_s: float, names: RoleNames) -> Iterator[NarrativeEvent]:
-    """Yield one event for each timeline that standbys switched to. The event names those standbys.
-
-    A disconnected standby reports the timeline of its last restartpoint, which may be older than its real timeline.
-    A standby therefore counts as switching only when it reports a timeline newer than any that it reported before.
-    """
+    """Yield one event for each timeline that standbys switched to. The event names those standbys."""
     came: dict[int, list[tuple[float, str]]] = {}
     for node in node_names(history):
         newest, was = 0, ""
