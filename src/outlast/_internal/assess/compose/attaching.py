@@ -12,6 +12,7 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
+from outlast._internal.assess.compose.autoctl_logins import added_rules
 from outlast._internal.assess.compose.certificates import root_certificates
 from outlast._internal.assess.compose.isolation_keys import ComposeModel
 from outlast._internal.assess.compose.joining import JoinedCluster, Login, NotJoinedError, log_in
@@ -23,6 +24,7 @@ from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.errors import ClusterError, ConfigError
 from outlast._internal.base.files import write_atomic
 from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.deployment.formats.values import connection_options
 from outlast._internal.lab.clusters.lookup import lab_folder
 from outlast._internal.lab.interfaces import credentials
 from outlast._internal.lab.interfaces.registry import system
@@ -39,6 +41,7 @@ from outlast._internal.results.history.review import ReviewItem
 from outlast._internal.review.files import review_files
 
 _ENTRY_TIMEOUT_S: Final = 90.0
+_LOGIN_KEYS: Final = ("user", "password", "dbname")
 _VERIFYING_MODES: Final = ("verify-ca", "verify-full")
 _OTHER_POOLER: Final = re.compile(r"pgcat|pgdog|odyssey|pgagroal|supavisor|proxysql")
 
@@ -63,9 +66,9 @@ def deployed_spec(
     spec = ClusterSpec(**document | {"stack": document["stack"] | stated})
     if reason := system(SYSTEM).illegal(spec):
         raise ConfigError(reason, key="--set")
-    return replace(
-        spec, differences=(*project.differences, *_left_out(found, project.resolved, project.files[0]))
-    )
+    left_out = _left_out(found, project.resolved, project.files[0])
+    added = added_rules(list(found.autoctl.values()), str(project.files[0]))
+    return replace(spec, differences=(*project.differences, *left_out, *added))
 
 
 def is_on_generated_line(item: ReviewItem) -> bool:
@@ -147,6 +150,9 @@ async def attach_copy(name: str, agent: Path, found: JoinedCluster, spec: Cluste
     # Store the other roles' passwords too, so that they are redacted from logs.
     others = {role: word for role, word in reversed(found.logins) if word}
     passwords = others | {superuser[0]: superuser[1], user: password}
+    monitor, login = _monitor_login(found)
+    if "password" in login:
+        passwords[login["user"]] = login.pop("password")
     credentials.choose(folder, passwords)
     passfile = credentials.generate(folder, passwords).passfile
     record = {
@@ -154,6 +160,8 @@ async def attach_copy(name: str, agent: Path, found: JoinedCluster, spec: Cluste
         "project": name,
         "agent": str(agent),
         "sync": spec.sync,
+        "monitor": monitor,
+        "monitor_dsn": make_conninfo(**login, passfile=str(passfile)),
         "dcs": [member.name for member in spec.dcs],
         "containers": {member.host: asdict(_recorded(member, found, spec)) for member in found.members},
     }
@@ -177,15 +185,30 @@ async def attach_copy(name: str, agent: Path, found: JoinedCluster, spec: Cluste
     await attach(attached, ["load"])
 
 
+def _monitor_login(found: JoinedCluster) -> tuple[str, dict[str, str]]:
+    """Return the monitor's host and the parameters with which to log in as the nodes do, or else ("", {})."""
+    for member in found.members:
+        if (monitor := found.autoctl.get(member.host)) and monitor.is_monitor:
+            keeper = found.autoctl[found.members[0].host]
+            stated = connection_options(keeper.monitor_uri)
+            login = {"host": member.address, "port": str(monitor.port), "user": "autoctl_node"}
+            if password := found.members[0].environment.get("PGPASSWORD"):
+                login["password"] = password
+            return member.host, login | {key: stated[key] for key in stated.keys() & _LOGIN_KEYS}
+    return "", {}
+
+
 def _recorded(member: SurveyedContainer, found: JoinedCluster, spec: ClusterSpec) -> ClusterContainer:
     facts, endpoints = facts_of(spec)["hosts"][member.host], member.networks.items()
+    node = found.autoctl.get(member.host)
     return ClusterContainer(
         name=member.name,
         addresses={network: endpoint["IPAddress"] for network, endpoint in endpoints},
         assigned=member.assigned_addresses,
         programs=list(member.programs),
         port=found.ports.get(member.host, 0),
-        member=facts["member"],
+        member=node.name if node else facts["member"],
+        logging_pgdata=node.pgdata if node else "",
     )
 
 
@@ -206,6 +229,7 @@ async def _client_login(found: JoinedCluster, spec: ClusterSpec) -> tuple[str, L
             "require"  # _with_verification restores it, and does not wait for a wrong certificate
         )
     stated = [member.environment.get("POSTGRES_DB") for member in found.members]
+    stated += [node["postgresql.dbname"].text for node in found.autoctl.values() if not node.is_monitor]
     databases = [entry["dbname"]] if "dbname" in entry else [*filter(None, stated), "postgres", spec.database]
     accepted: list[tuple[str, Login, str]] = []
 

@@ -91,6 +91,16 @@ class ProjectCopy:
                     return None
         return primary
 
+    async def make_primary(self, node: str) -> str:
+        """Switch over to a node unless it is the primary, and return the primary. Raises UnavailableError."""
+        cluster = self.cluster()
+        try:
+            if await cluster.primary() != node:
+                await cluster.switchover(node)
+            return await healthy_primary(cluster, self._progress)
+        except (ClusterError, PlaceUnusableError) as error:
+            raise UnavailableError(f"{node} could not be made the primary first: {error.message}") from error
+
     async def restart(self, spec: ClusterSpec, fix: ProjectFix) -> str:
         """Replace the copy with a new copy that has `fix`, and return its primary.
 

@@ -8,31 +8,12 @@ from typing import Any, Final
 
 from outlast._internal.assess.compose.isolation_keys import refused_keys
 from outlast._internal.base.config.importers.base import Source
-from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.deployment.compose.compose_files import LoadedProject, load_project
 from outlast._internal.deployment.compose.container import Container
 from outlast._internal.deployment.compose.long_form import as_mapping
-from outlast._internal.deployment.compose.purpose import SERVER, classify
 
 _CONFINEMENT_KEYS: Final = ("privileged", "network_mode", "pid", "devices", "cap_add", "security_opt")
 _WAITS: Final = re.compile(r"""(\S*sh -c )?["']?(sleep \w+|tail -[fF] /dev/null)["']?""")
-
-
-def unsupported_manager() -> UnavailableError:
-    return UnavailableError(
-        "--compose does not support pg_auto_failover",
-        hint="run outlast assess on the Compose file without --compose, to test a translation",
-    )
-
-
-def require_manager(files: Sequence[str]) -> None:
-    """Raise UnavailableError if the project's cluster manager is one that a copy cannot test."""
-    try:
-        members = classify(_containers(load_project([Source.read(file) for file in files])))
-    except ConfigError:  # Compose itself judges the files
-        return
-    if {member.system for member in members if member.purpose == SERVER} == {"pg_auto_failover"}:
-        raise unsupported_manager()
 
 
 def seems_isolable(files: Sequence[str]) -> bool:

@@ -1,4 +1,4 @@
-"""Turns a fix to the containers' files into a patch of the user's Compose project, plus ``patronictl`` commands."""
+"""Turns a fix to the containers' files into a patch of the user's Compose project, plus commands for the running one."""
 
 from __future__ import annotations
 
@@ -6,10 +6,11 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
+from outlast._internal.assess.compose.autoctl_fix import AutoctlChange, autoctl_changes, settings_by_host
 from outlast._internal.assess.compose.rollout import Rollout
-from outlast._internal.assess.compose.running_files import UNITS
+from outlast._internal.assess.compose.running_files import UNITS, deployment_in
 from outlast._internal.assess.compose.survey import SurveyedContainer
 from outlast._internal.assess.compose.tracing import LineEdits, ProjectSources
 from outlast._internal.base.config import ClusterSpec
@@ -18,8 +19,8 @@ from outlast._internal.base.errors import UnavailableError
 from outlast._internal.deployment.compose.long_form import as_mapping
 from outlast._internal.deployment.formats.errors import NotEditableError
 from outlast._internal.deployment.formats.yaml import read_yaml
-from outlast._internal.deployment.formats.yaml_editing import with_values
-from outlast._internal.deployment.hosts import LIVE_SETTINGS, VERSIONS_FILE
+from outlast._internal.deployment.formats.yaml_editing import with_block, with_values
+from outlast._internal.deployment.hosts import FORMATION_FILE, LIVE_SETTINGS, VERSIONS_FILE
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.stack.patches import patched, relative_name
 from outlast._internal.places.as_written.reading.reader import stack_of
@@ -40,6 +41,11 @@ _REDEPLOY: Final = (
 )
 _BUILD: Final = f"{FIRST} Build the unedited project, so that the dry run notices if its image has changed"
 _RECREATE: Final = ("up", "-d", "--build", "--force-recreate", "--no-deps", "SERVICE")
+_HOOKS: Final = (
+    "The patch keeps those settings in new containers; post_start needs Compose 2.30. The next docker compose up "
+    "recreates the changed containers, which erases any data that is not on a volume."
+)
+_SET_BY_COMMANDS: Final = re.compile(r"/(pg_autoctl\.cfg|postgresql(\.auto)?\.conf)$")
 _NOT_BUILT: Final = (
     "The patch did not reach Patroni's file in the copy, as happens if Compose does not build the image. Its "
     "settings were tested with the patronictl command below. Build the image yourself, and check that file."
@@ -59,6 +65,8 @@ class ProjectFix:
         edits_live: Whether the patch lacks some of the `dynamic` changes, so that patronictl must make them.
         misses_image: Whether the files in `bootstrap_only` turned out to be unchanged in a test copy of the patched
             project, as happens if Compose does not build the image. patronictl then makes the `dynamic` changes.
+        autoctl: The changes to pg_auto_failover's settings.
+        needs_recreation: Whether some change reaches a running project only in new containers.
         rollout: How the printed commands reach the real project.
         patronictl: The arguments with which Compose runs patronictl in a node's container.
         obstacle: Why this fix cannot be applied to a test copy of the project, or "". The report then prints the
@@ -74,6 +82,8 @@ class ProjectFix:
     dynamic: Mapping[tuple[str, ...], object] = field(default_factory=dict)
     edits_live: bool = False
     misses_image: bool = False
+    autoctl: Sequence[AutoctlChange] = ()
+    needs_recreation: bool = True
     rollout: Rollout = field(default_factory=Rollout)
     patronictl: Sequence[str] = ("exec", "SERVICE", "patronictl")
     obstacle: str = ""
@@ -84,7 +94,12 @@ class ProjectFix:
         steps = [_NOT_BUILT] if self.misses_image else []
         if self.diffs or self.dynamic:
             steps += (text if text.startswith(FIRST) else f"{FIRST} {text}" for text in self.rollout.cautions)
-        if self.diffs:
+        for change in self.autoctl:
+            command = self.rollout.command(*change.exec_arguments())
+            steps.append(f"Apply the settings to the running {change.container.host}: {command}")
+        if self.autoctl:
+            steps.append(_HOOKS)
+        if self.diffs and self.needs_recreation:
             steps.append(f"{_BUILD}: {self.rollout.command('build', 'SERVICE')}")
             steps.append(dry_run_step(self.rollout.command))
             steps.append(f"{_REDEPLOY}: {self.rollout.command(*_RECREATE)}")
@@ -102,8 +117,10 @@ class ProjectFix:
 
     @property
     def needs_restart(self) -> bool:
-        """Whether patronictl edit-config alone would not put the dynamic settings into effect."""
-        return any("parameters" in key and NEED_RESTART.fullmatch(key[-1]) for key in self.dynamic)
+        """Whether commands alone would not put the settings into effect."""
+        names = [key[-1] for key in self.dynamic if "parameters" in key]
+        names += [name for change in self.autoctl for name in change.new]
+        return any(map(NEED_RESTART.fullmatch, names))
 
     def check_copy(self, top: Path) -> None:
         """Check that the containers of the patched project have the changed files. `top` holds copies of their files.
@@ -111,6 +128,10 @@ class ProjectFix:
         Raises:
             UnavailableError: A file lacks a change that patronictl cannot make instead.
         """
+        for change in self.autoctl:
+            found = settings_by_host(deployment_in(top))[change.container.host]
+            if missed := [key for key, value in change.new.items() if found.get(key) != value]:
+                raise UnavailableError(f"the patch did not change {missed[0]} on {change.container.host}")
         for file, lines in self.expected.items():
             text = (top / file).read_text(errors="replace") if (top / file).exists() else ""
             if set(map(_words, lines)) <= set(map(_words, text.splitlines())):
@@ -133,8 +154,9 @@ def project_fix(
     """Return the changes to the project that turn the deployment `spec` into `fixed`. Raises ConfigError."""
     top, patch = Path(facts_of(spec)["files"][0]), facts_of(fixed)["patch"]
     containers, contents = {member.host: member for member in members}, patched(patch)
-    old, new = (Deployment.of(stack_of(cluster)).patroni.dynamic.document for cluster in (spec, fixed))
-    fix = ProjectFix(dynamic=changed_keys(old, new), rollout=rollout)
+    old, new = (Deployment.of(stack_of(cluster)) for cluster in (spec, fixed))
+    dynamic = changed_keys(old.patroni.dynamic.document, new.patroni.dynamic.document)
+    fix = ProjectFix(dynamic=dynamic, autoctl=autoctl_changes(old, new, containers), rollout=rollout)
     edits, restarted = LineEdits(), set[str]()
     if node := next((member for member in members if "patroni" in member.programs), None):
         command = patronictl_command(node.programs["patroni"])
@@ -149,6 +171,8 @@ def project_fix(
             containers.get(file.partition("/")[0]),
             re.findall(r"(?m)^\+(?!\+\+ )\s*(.+)", diff),
         )
+        if fix.autoctl and (file == FORMATION_FILE or _SET_BY_COMMANDS.search(file)):
+            continue
         if container and f"{UNITS}/" in file and file.endswith(".conf"):
             restarted.add(container.service)
         elif container and (traced := sources.trace(Path(path), text, container.environment)):
@@ -162,8 +186,9 @@ def project_fix(
             return ProjectFix(obstacle="Outlast cannot upgrade Patroni in your image")
         else:
             return ProjectFix(obstacle=f"{file.replace('/', ':/', 1)} was not traced to your files")
+    fix.needs_recreation = bool(edits or restarted)
     try:
-        for source, text in _with_restarts(sources, sources.edited(edits), restarted).items():
+        for source, text in _edited_files(sources, edits, restarted, fix.autoctl).items():
             diff = unified_diff(str(source), "".join(sources.lines[source]).encode(), text.encode()).text
             fix.files[source] = text.encode()
             fix.diffs.append(ConfigChange(relative_name(str(source)), diff))
@@ -171,28 +196,53 @@ def project_fix(
         return ProjectFix(obstacle="Outlast cannot edit your files for it")
     if fixed.watchdog and not spec.watchdog:
         fix.obstacle = "a scratch copy has no watchdog device"
-    elif fix.edits_live and fix.needs_restart:
+    elif (fix.edits_live or fix.autoctl) and fix.needs_restart:
         fix.obstacle = "it was not traced to your files, and needs a restart of PostgreSQL"
     return fix
 
 
-def _with_restarts(sources: ProjectSources, texts: dict[Path, str], services: set[str]) -> dict[Path, str]:
-    """Give each of `services` a restart policy, in the last Compose file that sets one.
-
-    If none does, edit the first file that has the service, because a later one may exist only for the test.
-    """
-    for service in sorted(services):
-        chosen = None
-        for file in sources.compose_files:
-            text = texts.get(file) or "".join(sources.lines[file])
-            defined = as_mapping(Source(str(file), text).yaml().data.get("services"))
-            if service in defined and (chosen is None or "restart" in as_mapping(defined[service])):
-                chosen = file, text
-        if chosen is None:
-            raise NotEditableError
-        file, text = chosen
+def _edited_files(
+    sources: ProjectSources, edits: LineEdits, restarted: set[str], changes: Sequence[AutoctlChange]
+) -> dict[Path, str]:
+    """Return the new text of each file, with `edits`, the services' restart policies and their hooks."""
+    hooks = {}
+    for change in changes:
+        stated, hook = change.in_project(sources)
+        edits = edits | stated
+        if hook:
+            hooks[change.container.service] = hook
+    texts = sources.edited(edits)
+    for service in sorted(restarted):
+        file, text, _policy = _place_of(sources, texts, service, "restart")
         texts[file] = with_values(text, {("services", service, "restart"): RESTART_POLICY})
+    for service, hook in hooks.items():
+        file, text, existing = _place_of(sources, texts, service, "post_start")
+        # Services may inherit from each other, and a hook that was just added to another must not run here.
+        if existing == [hook]:
+            continue
+        if not _place_of(sources, {}, service, "post_start")[2]:
+            texts[file] = with_block(text, ("services", service, "post_start"), [hook])
+        elif hook not in existing:
+            texts[file] = with_values(text, {("services", service, "post_start", len(existing)): hook})
     return texts
+
+
+def _place_of(
+    sources: ProjectSources, texts: Mapping[Path, str], service: str, key: str
+) -> tuple[Path, str, Any]:
+    """Return the last Compose file that sets a service's key, with its text and the value. Raises NotEditableError.
+
+    If none does, return the first file that has the service, because a later one may exist only for the test.
+    """
+    chosen = None
+    for file in sources.compose_files:
+        text = texts.get(file) or "".join(sources.lines[file])
+        defined = as_mapping(Source(str(file), text).yaml().data.get("services"))
+        if service in defined and (chosen is None or key in as_mapping(defined[service])):
+            chosen = file, text, as_mapping(defined[service]).get(key)
+    if chosen is None:
+        raise NotEditableError
+    return chosen
 
 
 def _differs_only_in_bootstrap(path: Path, text: str) -> bool:

@@ -19,15 +19,22 @@ from typing import Any, Final
 import psycopg
 from psycopg.conninfo import make_conninfo
 
-from outlast._internal.assess.compose.early_refusal import unsupported_manager
-from outlast._internal.assess.compose.running_files import list_hosts, write_hosts, write_live_settings
+from outlast._internal.assess.compose.autoctl_logins import admit_clients, superusers
+from outlast._internal.assess.compose.running_files import (
+    deployment_in,
+    list_hosts,
+    write_formation,
+    write_hosts,
+    write_live_settings,
+)
 from outlast._internal.assess.compose.survey import SurveyedContainer, survey
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.errors import ClusterError, HostError, UnavailableError
 from outlast._internal.base.secrets import redacted_log
 from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
-from outlast._internal.deployment.services import with_units
-from outlast._internal.deployment.stack.directory import read_directory
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
+from outlast._internal.deployment.model.pg_auto_failover_limits import require_one_formation
 from outlast._internal.deployment.stack.facts import logins
 from outlast._internal.lab.hosts.docker.project_control import ProjectControl
 from outlast._internal.places.as_written.production.entry import pooler_passwords
@@ -109,16 +116,18 @@ class JoinedCluster:
     """The cluster that a project's containers have formed.
 
     Attributes:
-        members: The cluster's containers, starting with the primary.
+        members: The cluster's containers, starting with the node on which failures begin as the primary.
         ports: PostgreSQL's port on each node, by host.
         logins: The logins that were found in the containers' files and variables. The first is a superuser.
         others: The containers that are not part of the cluster.
+        autoctl: pg_auto_failover's monitor and nodes, by host. Their names may differ in each copy.
     """
 
     members: list[SurveyedContainer]
     ports: dict[str, int]
     logins: list[Login] = field(repr=False)
     others: list[SurveyedContainer]
+    autoctl: dict[str, AutoctlNode] = field(default_factory=dict, repr=False)
 
     @property
     def programs(self) -> dict[str, list[str]]:
@@ -157,6 +166,8 @@ async def wait_until_joined(
                 raise await NotJoinedError(message, culprit).with_log(control) from None
             if culprit.has_ended or now_ns() > deadline:
                 raise await error.with_log(control) from None
+            if error.hint is _LOGIN_HINT and now_ns() > crash_deadline:  # by now, no entrypoint adds a rule
+                await admit_clients(control, containers, deployment_in(top).keepers)
             last = None
             if error.message not in reported:
                 reported.add(error.message)
@@ -219,8 +230,6 @@ def _require_programs(containers: Sequence[SurveyedContainer], expected: Mapping
 
 def _require_support(member: SurveyedContainer) -> None:
     """Raise UnavailableError for a container that cannot be tested."""
-    if "pg_autoctl" in member.programs:
-        raise unsupported_manager()
     if member.details["HostConfig"]["NetworkMode"].startswith(("container:", "none")):
         raise UnavailableError(
             f"{member.host} has no address of its own, so it cannot fail on its own",
@@ -243,26 +252,26 @@ async def _joined(
     """
     members = [container for container in containers if container.programs]
     await write_hosts(control, members, top)
-    stack = with_units(read_directory(str(top)))
-    stated = [
-        *logins(stack).values(),
-        *await _environment_logins(containers, control),
-        *pooler_passwords(stack).items(),
-    ]
-    known = list(dict.fromkeys(sorted(stated, key=lambda login: not login[1])))
+    deployment = deployment_in(top)
+    autoctl = {node.settings.host: node for node in deployment.autoctl_nodes}
+    known = await _known_logins(deployment, containers, control)
     groups: dict[str, list[tuple[bool, SurveyedContainer, int, Login]]] = {}
     for server in (member for member in members if "postgres" in member.programs):
-        port = await _port(server, control)
+        port, node = await _port(server, control), autoctl.get(server.host)
+        if node and node.is_monitor:
+            continue
+        database = node["postgresql.dbname"].text if node else ""
+        dsn = make_conninfo(host=server.address, port=port, dbname=database or "postgres")
         try:
-            login, (system_id, is_standby) = await log_in(
-                f"host={server.address} port={port}", known, _IDENTITY
-            )
+            login, (system_id, is_standby) = await log_in(dsn, known, _IDENTITY)
         except ClusterError as error:
             message = f"cannot log in to {server.host} as a superuser: {error.message}"
             raise NotJoinedError(
                 message, server, _LOGIN_HINT if _REJECTED.search(message) else _HINT
             ) from None
         groups.setdefault(system_id, []).append((is_standby, server, port, login))
+    if not groups:
+        raise NotJoinedError("only the monitor runs PostgreSQL", min(containers, key=_suspicion))
     largest = max(groups.values(), key=len)
     nodes = sorted(largest, key=lambda node: node[0])
     ports = {server.host: port for _, server, port, _ in nodes}
@@ -278,13 +287,41 @@ async def _joined(
             hint="assess one at a time: give the other's services `profiles: [unused]` in an override file",
         )
     members = [member for member in members if member not in strangers or len(member.programs) > 1]
-    members.sort(key=lambda member: (member is not primary, member.host not in ports))
+    first = await _preferred(primary, control, top) if primary.host in autoctl else primary.host
+    members.sort(key=lambda member: (member.host != first, member.host not in ports))
     others = [container for container in containers if container not in members]
     for other in others:
         shutil.rmtree(top / other.host, ignore_errors=True)
     list_hosts(members, top)
     await write_live_settings(control, primary, top)
-    return JoinedCluster(members, ports, list(dict.fromkeys((superuser, *known))), others)
+    return JoinedCluster(members, ports, list(dict.fromkeys((superuser, *known))), others, autoctl)
+
+
+async def _preferred(primary: SurveyedContainer, control: ProjectControl, top: Path) -> str:
+    """Save a formation's settings, and return its node with the highest priority.
+
+    The node that registers first becomes the primary. That race must not decide which failures are tested.
+    """
+    require_one_formation(deployment_in(top))
+    try:
+        await write_formation(control, primary, top)
+    except HostError as error:
+        raise NotJoinedError(error.message, primary) from None
+    deployment = deployment_in(top)
+    return max(deployment.keepers, key=lambda node: deployment.formation.priority(node.name)).settings.host
+
+
+async def _known_logins(
+    deployment: Deployment, containers: Sequence[SurveyedContainer], control: ProjectControl
+) -> list[Login]:
+    """Return the logins in the containers' files and variables, those with a password first."""
+    stated = [
+        *((user, "") for node in deployment.keepers for user in superusers(node)),
+        *logins(deployment.stack).values(),
+        *await _environment_logins(containers, control),
+        *pooler_passwords(deployment.stack).items(),
+    ]
+    return list(dict.fromkeys(sorted(stated, key=lambda login: not login[1])))
 
 
 async def _port(server: SurveyedContainer, control: ProjectControl) -> int:

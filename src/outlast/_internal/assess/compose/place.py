@@ -11,7 +11,6 @@ from typing import Final
 from outlast._internal.assess.attached.place import AttachedPlace, PlaceRequest
 from outlast._internal.assess.compose.attaching import deployed_spec, is_on_generated_line
 from outlast._internal.assess.compose.copies import ProjectCopy
-from outlast._internal.assess.compose.early_refusal import require_manager
 from outlast._internal.assess.compose.fix import ProjectFix, project_fix
 from outlast._internal.assess.compose.joining import JoinedCluster
 from outlast._internal.assess.compose.project import ScratchProject
@@ -22,6 +21,7 @@ from outlast._internal.assess.patch_writer import CORRECTIONS
 from outlast._internal.assess.place import ExcludedFailure, PlacedRun, PlaceUnusableError
 from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.errors import ClusterError, ConfigError, HostError, UnavailableError
+from outlast._internal.deployment.services import SERVER_OWNERS
 from outlast._internal.deployment.stack.patches import relative_name
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.assessment import FailureMode
@@ -49,7 +49,6 @@ async def compose_place(files: Sequence[Path], request: PlaceRequest) -> AsyncIt
             f"{others[0].partition('=')[0]} cannot be set with --compose; edit your files", key="--set"
         )
     entry = request.settings[-1].removeprefix(_ENTRY) if request.settings else ""
-    require_manager([str(file) for file in files])
     project = ScratchProject.plan(files, allow_network=request.allow_network)
     rollout = plan_rollout(project, container_labels())
     copy, sources = ProjectCopy(project, request.progress), ProjectSources(files)
@@ -105,6 +104,10 @@ class _ScratchPlace(AttachedPlace):
     def _has_pgpool(self) -> bool:
         return any("pgpool" in own for own in self._copy.programs.values())
 
+    @property
+    def _can_switch_over(self) -> bool:
+        return any(own[0] in SERVER_OWNERS for own in self._copy.programs.values())
+
     def _fix(self, fixed: ClusterSpec) -> ProjectFix:
         if (key := repr(facts_of(fixed)["patch"])) not in self._fixes:
             self._fixes[key] = project_fix(
@@ -143,8 +146,8 @@ class _ScratchPlace(AttachedPlace):
                 stopped = max((own for own in hosts.values() if entry.params["process"] in own), key=len)
             if len(stopped) > 1:
                 reason = f"{' and '.join(stopped)} share a container, so none can be stopped alone"
-            elif entry.action and facts_of(self.subject.spec)["manager"] != "patroni":
-                reason = "in containers, Outlast can switch over only with patronictl"
+            elif entry.action and not self._can_switch_over:
+                reason = "in containers, Outlast can switch over only with Patroni or pg_auto_failover"
             elif entry.fault and entry.fault not in faults_at(FaultPlace.COMPOSE):
                 reason = "it cannot be done to a container from outside"
             else:
@@ -154,16 +157,17 @@ class _ScratchPlace(AttachedPlace):
 
     async def run(self, run: PlacedRun) -> RunEnd:
         """Run a drill on a healthy copy that includes the configuration fix under test, if any."""
-        manager = facts_of(run.spec)["manager"]
         is_same = (
             self._running is not None and facts_of(self._running)["patch"] == facts_of(run.spec)["patch"]
         )
         primary = await self._copy.recovered_primary() if is_same else None
-        # Replace a damaged copy. If the manager is not Patroni, also replace the copy when its primary has changed,
-        # because only Patroni's nodes are known to be interchangeable.
-        if primary is None or (manager != "patroni" and primary != self._primary):
+        if primary is None or (not self._can_switch_over and primary != self._primary):
             primary = await self._replace(run)
-        self._primary, self._running = primary, None
+        self._running, tour = None, run.drill.tour
+        # A monitor elects by priority, so its nodes are not interchangeable. The tour moves the primary itself.
+        if self._copy.cluster().monitor_node and not (tour and tour.primary):
+            primary = await self._copy.make_primary(run.spec.primary().name)
+        self._primary = primary
         end = await super().run(run)
         # Never reuse a copy that runs Pgpool-II. Pgpool-II may have detached a node, and the PostgreSQL servers would
         # still look healthy.

@@ -9,7 +9,7 @@ from typing import Final
 
 from outlast._internal.assess.compose.running_files import UNITS, VARIABLES
 from outlast._internal.assess.compose.tracing import ProjectSources
-from outlast._internal.deployment.hosts import LIVE_SETTINGS, VERSIONS_FILE
+from outlast._internal.deployment.hosts import FORMATION_FILE, LIVE_SETTINGS, VERSIONS_FILE
 from outlast._internal.deployment.stack.patches import relative_name
 from outlast._internal.results.history.review import ReviewItem
 
@@ -17,6 +17,7 @@ _STAND_INS: Final = {
     UNITS: "command",
     VARIABLES: "variables",
     VERSIONS_FILE: "images",
+    FORMATION_FILE: "formation's settings",
     LIVE_SETTINGS: "dynamic configuration",
 }
 """The names by which reports refer to the content of generated files, by path prefix."""

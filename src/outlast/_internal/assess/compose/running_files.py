@@ -1,7 +1,7 @@
 """Copies the configuration files of the containers' processes into one directory per host, for Outlast to read.
 
-Each program, except a PostgreSQL that Patroni runs, gets a generated systemd unit that records its command line, its
-variables and its container's restart policy.
+Each program, except a PostgreSQL that its manager runs, has a generated systemd unit that records its command line,
+its variables and its container's restart policy.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import posixpath
 import re
 import shlex
 import shutil
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from glob import escape
 from pathlib import Path, PurePosixPath
 from typing import Final
@@ -20,11 +20,13 @@ from typing import Final
 import yaml  # type: ignore[import-untyped]  # comes with Patroni
 
 from outlast._internal.assess.compose.survey import SurveyedContainer
+from outlast._internal.base.errors import HostError
 from outlast._internal.base.private_files import write_private
-from outlast._internal.deployment.hosts import COLLECTED_PRESET, LIVE_SETTINGS, VERSIONS_FILE
+from outlast._internal.deployment.formats.pg_autoctl import config_path
+from outlast._internal.deployment.hosts import COLLECTED_PRESET, FORMATION_FILE, LIVE_SETTINGS, VERSIONS_FILE
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.remote import encoded
-from outlast._internal.deployment.services import with_units
+from outlast._internal.deployment.services import SERVER_OWNERS, SERVERS, with_units
 from outlast._internal.deployment.stack.directory import read_directory
 from outlast._internal.lab.hosts.docker.project_control import ContainerProcess, ProjectControl
 from outlast._internal.places.as_written.remedies.unit_fixes import COMPOSE_SERVICE
@@ -54,8 +56,8 @@ async def write_hosts(control: ProjectControl, members: Sequence[SurveyedContain
     top.mkdir(mode=0o700)
     for container in members:
         programs = dict(container.programs)
-        if "patroni" in programs:
-            programs.pop("postgres", None)  # Patroni generates PostgreSQL's files
+        if programs.keys() & SERVER_OWNERS:
+            programs.pop("postgres", None)
         files = {COLLECTED_PRESET: "".join(f"enable {program}.service\n" for program in programs)}
         for program, process in programs.items():
             files |= await _files_of(control, container, program, process)
@@ -64,6 +66,11 @@ async def write_hosts(control: ProjectControl, members: Sequence[SurveyedContain
             target.parent.mkdir(parents=True, exist_ok=True)
             write_private(target, encoded(text))
     list_hosts(members, top)
+
+
+def deployment_in(top: Path) -> Deployment:
+    """Return the model of the files that ``write_hosts`` has saved."""
+    return Deployment.of(with_units(read_directory(str(top))))
 
 
 def list_hosts(members: Sequence[SurveyedContainer], top: Path) -> None:
@@ -84,27 +91,38 @@ async def write_live_settings(control: ProjectControl, primary: SurveyedContaine
     """Save Patroni's live configuration in `top`, if it differs from ``bootstrap.dcs`` in the copied files."""
     saved = f"{escape(primary.programs['postgres'].directory)}/patroni.dynamic.json"
     for text in (await control.read(primary.name, saved)).values():
-        stated = Deployment.of(with_units(read_directory(str(top)))).patroni.dynamic.document
+        stated = deployment_in(top).patroni.dynamic.document
         if json.loads(text) != json.loads(json.dumps(stated, default=str)):
             write_private(
                 top / LIVE_SETTINGS, yaml.safe_dump(json.loads(text), sort_keys=False, width=math.inf)
             )
 
 
+async def write_formation(control: ProjectControl, node: SurveyedContainer, top: Path) -> None:
+    """Save the settings of a pg_auto_failover node's formation in `top`. Raises HostError."""
+    keeper, pgdata = node.programs["pg_autoctl"], node.programs["postgres"].directory
+    command = [keeper.argv[0], "show", "settings", "--json", "--quiet", "--pgdata", pgdata]
+    status, output = await control.run_beside(node.name, keeper, command)
+    if status or not (document := re.search(r"(?ms)^\{.*^\}", output)):
+        raise HostError(f"pg_autoctl show settings exited with {status} on {node.host}")
+    write_private(top / FORMATION_FILE, document[0] + "\n")
+
+
 async def write_versions(control: ProjectControl, members: Sequence[SurveyedContainer], top: Path) -> None:
-    """Write each container's Patroni and PostgreSQL versions to a file in `top`.
+    """Write the versions of each container's PostgreSQL and its manager to a file in `top`.
 
     The meaning of some settings depends on these versions.
     """
     known: dict[tuple[str, ...], str] = {}
     lines = []
     for container in members:
-        for program in sorted(container.programs.keys() & {"patroni", "postgres"}):
+        for program in sorted(container.programs.keys() & SERVERS):
             process, key = container.programs[program], (program, *container.layers)
             if key not in known:
                 command = process.argv[: _command_length(process, program)]
                 status, output = await control.run_beside(container.name, process, [*command, "--version"])
-                known[key] = "" if status else output.strip().rpartition("\n")[2]
+                own = [line for line in output.splitlines() if line.startswith(f"{program} version")]
+                known[key] = "" if status else "".join(own) or output.strip().rpartition("\n")[2]
             lines += [f"{container.host} {program}: {known[key]}\n"] if known[key] else []
     (top / VERSIONS_FILE).write_text("".join(lines))
 
@@ -121,6 +139,8 @@ async def _files_of(
 ) -> dict[str, str]:
     """Return a program's configuration files, the files that they refer to, and its generated unit, by path."""
     variables = container.environment | await control.environment(container.name, process)
+    if program == "pg_autoctl":
+        return await _autoctl_files(control, container, variables)
     arguments = process.argv[_command_length(process, program) :]
     stated = [word.rpartition("=")[2] for word in arguments] + [variables.get("ETCD_CONFIG_FILE", "")]
     paths = {word: posixpath.normpath(posixpath.join(process.directory, word)) for word in stated if word}
@@ -141,6 +161,30 @@ async def _files_of(
     named = [path for text in files.values() for path in _NAMED_FILE.findall(text)]
     named += [f"{escape(posixpath.dirname(path))}/{name}" for path in files for name in _BESIDE_THE_FILE]
     files |= _configuration(await control.read(container.name, *named))
+    return files | _unit_files(container, program, arguments, variables)
+
+
+async def _autoctl_files(
+    control: ProjectControl, container: SurveyedContainer, variables: Mapping[str, str]
+) -> dict[str, str]:
+    """Return the files of pg_autoctl and of its server. The options of ``pg_autoctl create`` have gone into those."""
+    server = container.programs["postgres"]
+    home = variables.get("XDG_CONFIG_HOME") or f"{variables.get('HOME', '')}/.config"
+    patterns = [f"{escape(server.directory)}/{name}" for name in ("*.conf", "conf.d/*.conf")]
+    files = await control.read(container.name, escape(config_path(home, server.directory)), *patterns)
+    named = [path for text in files.values() for path in _NAMED_FILE.findall(text)]
+    files |= _configuration(await control.read(container.name, *named))
+    files |= _unit_files(container, "pg_autoctl", ["run", "--pgdata", server.directory], variables)
+    accounts = "".join((await control.read(container.name, "/etc/passwd")).values())
+    if account := re.search(rf"(?m)^([\w.-]+):[^:]*:{server.user.partition(':')[0]}:", accounts):
+        files[f"{UNITS}/pg_autoctl.service"] += f"User={account[1]}\n"
+    return files
+
+
+def _unit_files(
+    container: SurveyedContainer, program: str, arguments: Sequence[str], variables: Mapping[str, str]
+) -> dict[str, str]:
+    process, files = container.programs[program], {}
     command = shlex.join([f"/usr/bin/{program}", *arguments]).replace("%", "%%").replace("$", "$$")
     restart = _RESTART.get(container.details["HostConfig"]["RestartPolicy"]["Name"], "no")
     files[f"{UNITS}/{program}.service"] = (

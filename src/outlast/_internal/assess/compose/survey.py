@@ -16,10 +16,10 @@ from typing import Any, Final
 from outlast._internal.lab.hosts.docker.compose import PROJECT
 from outlast._internal.lab.hosts.docker.daemon import ask
 from outlast._internal.lab.hosts.docker.project_control import ContainerProcess, ProjectControl
-from outlast._internal.places.attached.containers.programs import PROGRAMS, main_processes
+from outlast._internal.places.attached.containers.programs import PROGRAMS, is_autoctl_client, main_processes
 from outlast._internal.places.attached.spec import as_name
 
-_MANAGERS: Final = ("patroni", "repmgrd")
+_MANAGERS: Final = ("patroni", "repmgrd", "pg_autoctl")
 _CRASHES_MIN: Final = 3
 _ONLY_PRINTS: Final = re.compile(r"--(validate|generate|version|help)")
 _NAMES_PROGRAM: Final = re.compile("|".join(PROGRAMS))
@@ -53,10 +53,14 @@ class SurveyedContainer:
         return str(self.details["Config"]["Labels"]["com.docker.compose.service"])
 
     @property
+    def number(self) -> str:
+        """Which of its service's replicas the container is, counted from 1."""
+        return str(self.details["Config"]["Labels"].get("com.docker.compose.container-number", "1"))
+
+    @property
     def host(self) -> str:
         """The container's name in drills and reports: the service name, with a number for any replica but the first."""
-        number = self.details["Config"]["Labels"].get("com.docker.compose.container-number", "1")
-        return as_name(self.service if number == "1" else f"{self.service}-{number}")
+        return as_name(self.service if self.number == "1" else f"{self.service}-{self.number}")
 
     @property
     def networks(self) -> dict[str, Any]:
@@ -170,6 +174,7 @@ async def _listen_address(control: ProjectControl, name: str, server: ContainerP
 def _runs_manager(details: Any, programs: Mapping[str, ContainerProcess]) -> bool:
     """Return whether a container's command or one of its processes is a manager that is meant to keep running."""
     commands = [process.argv for program, process in programs.items() if program in _MANAGERS]
-    if PurePosixPath(details["Path"]).name in _MANAGERS:
+    name = PurePosixPath(details["Path"]).name
+    if name in _MANAGERS and not is_autoctl_client(name, details["Args"]):
         commands.append(details["Args"])
     return any(not any(map(_ONLY_PRINTS.match, command)) for command in commands)

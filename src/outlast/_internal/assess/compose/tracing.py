@@ -65,6 +65,25 @@ class ProjectSources:
                 edits |= own
         return edits
 
+    def restated(
+        self, key: str, old: str, new: str, variables: Mapping[str, str], earlier: LineEdits
+    ) -> LineEdits:
+        """Return the edits of the commands, lines and variables that give a setting such as ``scope.name`` a value.
+
+        They include the `earlier` edits of the same lines.
+        """
+        name = key.partition(".")[2]
+        edits = self._in_variables(f"{name}={old}", f"{name}={new}", variables, None)
+        stated = re.compile(
+            rf"""^([^#]*\b{re.escape(key)}(?:\s*=\s*|\s+(?i:to\s+)?)["']?){re.escape(old)}\b"""
+        )
+        for path, lines in self.lines.items():
+            for at, original in enumerate(lines):
+                line = "".join(earlier.get((path, at, at + 1), original))
+                if match := stated.match(line):
+                    edits[path, at, at + 1] = [match[1] + new + line[match.end() :]]
+        return edits
+
     def place_of(self, rendered: Path, line: int) -> tuple[Path, int] | None:
         """Return the project file and line number that a line in a container's file came from, or None.
 

@@ -27,9 +27,8 @@ def is_workable(
     """
     try:
         if compose:
-            from outlast._internal.assess.compose.early_refusal import require_manager, seems_isolable
+            from outlast._internal.assess.compose.early_refusal import seems_isolable
 
-            require_manager(compose)
             return seems_isolable(compose)
         _planned_spec(sources, own_files(sources), cluster, translate=translate)
     except MissingExtraError:

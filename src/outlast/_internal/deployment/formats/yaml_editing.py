@@ -5,8 +5,11 @@ A round trip through a YAML library would normalise indentation and quotes, so t
 
 from __future__ import annotations
 
+import copy
+import io
 import json
 import re
+import textwrap
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final
@@ -23,6 +26,7 @@ from ruamel.yaml.events import (
     MappingStartEvent,
     ScalarEvent,
 )
+from ruamel.yaml.scalarstring import walk_tree
 
 from outlast._internal.base.config.formats.base import Path
 from outlast._internal.deployment.formats.errors import NotEditableError
@@ -84,6 +88,18 @@ def with_values(text: str, values: Mapping[Path, JsonValue], *, line: int = 1, s
 def with_switch(text: str, path: Path, *, is_on: bool) -> str:
     """Return the text with the value at ``path`` set to an unquoted true or false. Raises NotEditableError."""
     return re.sub(rf"""(["']?){_MARK}\1""", str(is_on).lower(), with_values(text, {path: _MARK}))
+
+
+def with_block(text: str, path: Path, items: list[JsonValue]) -> str:
+    """Like ``with_values``, but write a list and its scripts on several lines, unless it is inside braces."""
+    marked = with_values(text, {path: _MARK})
+    if not (place := re.search(rf"(?m)^( *)\w+:( {_MARK})$", marked)):
+        return with_values(text, {path: items})
+    block, items = io.StringIO(), copy.deepcopy(items)
+    walk_tree(items)  # selects the literal style for strings with line breaks
+    YAML().dump(items, block)
+    lines = textwrap.indent(block.getvalue().rstrip(), place[1] + " " * _indent_step(text))
+    return f"{marked[: place.start(2)]}\n{lines}{marked[place.end() :]}"
 
 
 def with_key_moved(text: str, *, line: int, key: str, path: Path, value: JsonValue) -> str:

@@ -6,6 +6,7 @@ import contextlib
 import shutil
 from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import replace
+from functools import cached_property
 from pathlib import Path
 from typing import Final
 
@@ -18,14 +19,20 @@ from outlast._internal.lab.hosts.base import Lab, ProcessInfo
 from outlast._internal.lab.interfaces import credentials
 from outlast._internal.lab.interfaces.base import ClusterView, Role
 from outlast._internal.lab.interfaces.remote import CollectedLogs
-from outlast._internal.lab.interfaces.wait import accepted, wait_for
+from outlast._internal.lab.interfaces.wait import accepted, wait_for, wait_for_successor
 from outlast._internal.places.attached.containers.faults import CONTAINER_FAULTS
 from outlast._internal.places.attached.containers.logs import copy_log, last_line
 from outlast._internal.places.attached.containers.machines import ContainerMachines
 from outlast._internal.places.attached.containers.programs import patronictl_command
 from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.places.attached.managers import (
+    ATTACHMENTS,
+    MOVE_TIMEOUT_S,
+    PrimaryManager,
+    SwitchoverAttachment,
+)
 from outlast._internal.places.attached.session import SCHEMA_NOTE, session
-from outlast._internal.places.attached.spec import AttachedSpec
+from outlast._internal.places.attached.spec import AttachedSpec, as_name
 from outlast._internal.postgres.servers.markers import TableMarkers
 from outlast._internal.postgres.servers.remote_probe import ProbedServer
 from outlast._internal.results.history.rule_settings import RULE_SETTINGS
@@ -47,10 +54,23 @@ class ScratchCluster(AttachedCluster):
     def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> None:
         self.containers = ContainerMachines(lab.folder)
         facts = self.containers.facts
-        super().__init__(lab, replace(spec, sync=facts["sync"]), replace(attached, sync=facts["sync"]))
+        self.monitor_node: str = facts.get("monitor", "")
+        services = tuple(
+            replace(service, kind="monitor") if service.name == self.monitor_node else service
+            for service in spec.services
+        )
+        super().__init__(
+            lab, replace(spec, sync=facts["sync"], services=services), replace(attached, sync=facts["sync"])
+        )
         self.credentials = credentials.load(lab.folder)
         self.failback_s = facts["failback_s"]
         self.run_notes = {RULE_SETTINGS: facts["settings"]}
+
+    @cached_property
+    def _monitor(self) -> PrimaryManager:
+        facts, attachment = self.containers.facts, ATTACHMENTS[self.containers.facts["manager"]]
+        assert isinstance(attachment, SwitchoverAttachment)
+        return attachment.manager(replace(self.attached.access, monitor=facts["monitor_dsn"]))
 
     def guard(self, kind: Fault) -> Fault:
         """Return a fault in the form that works on containers."""
@@ -89,7 +109,18 @@ class ScratchCluster(AttachedCluster):
                 last = await last_line(self.containers, host, self.credentials.passwords.values())
                 missing = f"the container of {host} is {state}, and its log ends with: {last}"
                 return replace(view, ready=False, missing=missing)
+        if self.monitor_node and (missing := await self._monitor_trouble()):
+            return replace(view, ready=False, missing=missing)
         return view
+
+    async def _monitor_trouble(self) -> str:
+        """Return why the monitor could not start a failover now, or ""."""
+        if await self.containers.state(self.monitor_node) == "paused":
+            return f"the monitor {self.monitor_node} is down"
+        try:
+            return (await self._monitor.leadership()).unsettled
+        except OSError as error:
+            return str(error) or f"the monitor {self.monitor_node} does not respond"
 
     async def processes_on(self, node: str) -> Sequence[ProcessInfo]:
         """Return PostgreSQL's child processes, or none if the container is paused or stopped."""
@@ -123,17 +154,21 @@ class ScratchCluster(AttachedCluster):
         return await self.containers.awaits_operator(node, self)
 
     async def switchover(self, target: str | None) -> str:
-        """Run ``patronictl switchover`` on the primary, and return the new primary."""
+        """Ask the manager for a switchover, and return the new primary."""
         return await self._move("switchover", target)
 
     async def failover(self, target: str | None) -> str:
-        """Run ``patronictl failover`` on the primary, and return the new primary."""
+        """Ask the manager for a failover, and return the new primary."""
         return await self._move("failover", target)
 
     async def _move(self, verb: str, target: str | None) -> str:
         if (old := await self.primary()) is None:
             raise ClusterError(f"cannot run a {verb}: the cluster has no primary")
-        candidate = ["--candidate", self.containers.containers[target].member] if target else []
+        member = self.containers.containers[target].member if target else None
+        if self.monitor_node:
+            await self._monitor.switchover(old, member and as_name(member))
+            return await wait_for_successor(self.primary, old, MOVE_TIMEOUT_S, "primary")
+        candidate = ["--candidate", member] if member else []
         status, output = await self.patronictl(old, verb, "--force", *candidate)
         new: str | None = None
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from glob import escape
 from pathlib import Path
 from typing import Final
 
@@ -13,7 +14,7 @@ from outlast._internal.places.attached.containers.machines import ContainerMachi
 _LINES_MAX: Final = 20_000
 _QUOTED_CHARS_MAX: Final = 200
 _OWN_TIME: Final = re.compile(
-    r"^\[?\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d([.,]\d+)?( ?[A-Z]{3,5} |Z|[+-]\d[\d:]+)?[\]:]?\s*"
+    r"^\[?(\d{4}-\d\d-\d\d[ T])?\d\d:\d\d:\d\d([.,]\d+)?( ?[A-Z]{3,5} |Z|[+-]\d[\d:]+)?[\]:]?\s*"
 )
 
 
@@ -23,6 +24,10 @@ async def copy_log(machines: ContainerMachines, host: str, folder: Path, passwor
     folder.mkdir(parents=True, exist_ok=True)
     name = machines.containers[host].programs[0].replace("postgres", "postgresql")
     (folder / f"{name}.log").write_text(text)
+    if pgdata := machines.containers[host].logging_pgdata:
+        files = await machines.control.read(machines.containers[host].name, f"{escape(pgdata)}/log/*.log")
+        lines = "".join(files[path] for path in sorted(files)).splitlines(keepends=True)[-_LINES_MAX:]
+        (folder / "postgresql.log").write_text(redacted_log("".join(lines), passwords), errors="replace")
 
 
 async def last_line(machines: ContainerMachines, host: str, passwords: Iterable[str]) -> str:

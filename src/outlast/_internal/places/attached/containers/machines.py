@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.deployment.services import SERVER_OWNERS
 from outlast._internal.lab.hosts.docker.daemon import TIMEOUT_S
 from outlast._internal.lab.hosts.docker.project_control import ContainerProcess, ProjectControl
 from outlast._internal.lab.interfaces.base import Cluster
@@ -32,8 +33,9 @@ class ClusterContainer:
         addresses: The container's IP addresses, by network.
         assigned: The subset of ``addresses`` that Docker chose.
         programs: The cluster's programs that run in the container. The cluster manager, if any, comes first.
-        port: PostgreSQL's port, or 0 if the container does not run PostgreSQL.
-        member: The node's name in Patroni, or else its host name.
+        port: PostgreSQL's port, or 0 if the container is not a data node.
+        member: The node's name in its manager, or else its host name.
+        logging_pgdata: The data directory, if the manager makes PostgreSQL log to files in it.
     """
 
     name: str
@@ -42,6 +44,7 @@ class ClusterContainer:
     programs: list[str]
     port: int = 0
     member: str = ""
+    logging_pgdata: str = ""
 
 
 class ContainerMachines:
@@ -49,7 +52,8 @@ class ContainerMachines:
 
     Attributes:
         facts: The content of the lab's ``RECORD`` file. Besides the containers, it describes the cluster under the
-            keys ``manager``, ``sync``, ``dcs``, ``dcs_ports``, ``failback_s`` and ``settings``.
+            keys ``manager``, ``sync``, ``dcs``, ``dcs_ports``, ``monitor``, ``monitor_dsn``,
+            ``failback_s`` and ``settings``.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -89,16 +93,16 @@ class ContainerMachines:
             return False
         if program != "postgres":
             return True
-        if "patroni" in self.containers[host].programs:
+        if self.containers[host].programs[0] in SERVER_OWNERS:
             return state != "running"
         return not await self.awaits_operator(host, cluster)
 
     async def awaits_operator(self, node: str, cluster: Cluster) -> bool:
         """Return whether a killed PostgreSQL must stay down, because starting it could create a second primary.
 
-        This is so if the node has no Patroni, its server is still down, and another node is the primary.
+        This is so if no manager starts the node's server, it is still down, and another node is the primary.
         """
-        if "patroni" in self.containers[node].programs or node not in self.killed:
+        if self.containers[node].programs[0] in SERVER_OWNERS or node not in self.killed:
             return False
         return not await self.processes(node, "postgres") and (await cluster.view()).primary is not None
 

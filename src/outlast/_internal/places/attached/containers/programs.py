@@ -23,10 +23,19 @@ def program_of(process: ContainerProcess) -> str:
     """Return the program that a process belongs to, or ""."""
     if any("org.apache.zookeeper.server" in word for word in process.argv[1:]) and process.name == "java":
         return "zookeeper"
+    if not "".join(process.argv).startswith("pg_autoctl:") and is_autoctl_client(
+        process.name, process.argv[1:]
+    ):
+        return ""
     names = [process.name.replace("postmaster", "postgres")]
     if process.name.startswith("python"):
         names += [PurePosixPath(word).name.removesuffix(".py") for word in process.argv[1:3]]
     return next((name for name in names if name in PROGRAMS), "")
+
+
+def is_autoctl_client(name: str, arguments: Sequence[str]) -> bool:
+    """Return whether a command is one such as ``pg_autoctl watch``, which runs no node."""
+    return name == "pg_autoctl" and {"run", "monitor", "postgres", "service", "--run"}.isdisjoint(arguments)
 
 
 def main_processes(processes: Sequence[ContainerProcess]) -> dict[str, ContainerProcess]:

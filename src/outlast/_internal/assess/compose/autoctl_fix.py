@@ -1,0 +1,147 @@
+"""Expresses a fix to pg_auto_failover's settings as commands in the containers of a Compose project.
+
+pg_autoctl generates its files, and has no option or variable for a timeout, so there is rarely a line to patch. The
+commands therefore become ``post_start`` hooks, which work with any entrypoint and also on empty volumes.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import shlex
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from pydantic import JsonValue
+
+from outlast._internal.assess.compose.survey import SurveyedContainer
+from outlast._internal.assess.compose.tracing import LineEdits, ProjectSources
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
+from outlast._internal.deployment.pg_autoctl_values import KEEPER_DEFAULTS, MONITOR_DEFAULTS
+
+_ATTEMPTS_MAX: Final = 300
+_LOCATIONS: Final = ("PGDATA", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_RUNTIME_DIR", "HOME")
+_FENCE: Final = "timeout.network_partition_timeout"
+_SYNC_STANDBYS: Final = "formation.number_sync_standbys"
+_DEFAULTS: Final = {**MONITOR_DEFAULTS, **KEEPER_DEFAULTS}
+
+
+@dataclass(frozen=True, slots=True)
+class AutoctlChange:
+    """The settings that a fix changes in one container. The keys are those of ``settings_by_host``."""
+
+    container: SurveyedContainer
+    node: AutoctlNode
+    old: Mapping[str, str]
+    new: Mapping[str, str]
+
+    def in_project(self, sources: ProjectSources) -> tuple[LineEdits, JsonValue]:
+        """Return the edits of the values that the project states, and a hook for the others or None."""
+        edits, unstated = LineEdits(), []
+        for key, value in self.new.items():
+            old = self.old.get(key, "")
+            # A file that repeats a default may be unused.
+            is_chosen = "." in key and old not in ("", str(_DEFAULTS.get(key.partition(".")[2])))
+            if is_chosen and (stated := sources.restated(key, old, value, self.container.environment, edits)):
+                edits |= stated
+            else:
+                unstated.append(key)
+        if not unstated:
+            return edits, None
+        # A hook runs as soon as the container has started, when pg_autoctl may not have created the node yet.
+        commands = " &&\n  ".join(" \\\n    ".join(parts) for parts in self._commands(unstated))
+        script = f"for attempt in $(seq {_ATTEMPTS_MAX}); do\n  {commands} && exit\n  sleep 1\ndone\nexit 1\n"
+        command: list[JsonValue] = ["sh", "-c", script.replace("$", "$$")]
+        return edits, {"user": self._user, "command": command}
+
+    def exec_arguments(self) -> list[str]:
+        """Return the arguments with which Compose makes the change in the running container."""
+        script = " && ".join(" ".join(parts) for parts in self._commands(list(self.new)))
+        index = [] if self.container.number == "1" else ["--index", self.container.number]
+        return ["exec", "-T", "-u", self._user, *index, self.container.service, "sh", "-c", script]
+
+    @property
+    def _user(self) -> str:
+        return self.node.service.unit.get("User") or self.container.programs["pg_autoctl"].user
+
+    def _commands(self, keys: Sequence[str]) -> list[list[str]]:
+        """Return the shell commands that set `keys`, each as the parts between which a line may break."""
+        program = shlex.quote(self.container.programs["pg_autoctl"].argv[0])
+        statements, timeouts, others = [], [], []
+        for key in keys:
+            (scope, _, name), value = key.partition("."), self.new[key]
+            if scope == "timeout":
+                timeouts.append([f"{program} config set {key} {value}"])
+            elif scope in ("node", "formation"):
+                others.append([f"{program} set {scope} {name.replace('_', '-')} {value}"])
+            else:
+                statements.append(f"-c {_double_quoted(f'ALTER SYSTEM SET {key} = {_literal(value)}')}")
+        commands = [[self._psql(), *statements, '-c "SELECT pg_reload_conf()"']]
+        if (timeouts or others) and (variables := self._variables()):
+            commands.append([shlex.join(["export", *variables])])
+        if timeouts:
+            commands += [*timeouts, [f"{program} reload"]]
+        return [*commands, *others]
+
+    def _psql(self) -> str:
+        node = self.node
+        folder = posixpath.dirname(node["postgresql.pg_ctl"].text)
+        program = "psql" if folder in self._path else posixpath.join(folder, "psql")
+        host = ["-h", node["postgresql.host"].text] if node["postgresql.host"].text else []
+        login = ["-p", str(node.port), "-U", self._user, "-d", "postgres"]
+        return shlex.join([program, "-Xqw", "-v", "ON_ERROR_STOP=1", *host, *login])
+
+    @property
+    def _path(self) -> list[str]:
+        return self.container.environment.get("PATH", "").split(":")
+
+    def _variables(self) -> list[str]:
+        """Return the variables that pg_autoctl needs, and that the container's own environment lacks."""
+        service, inherited = self.node.service, self.container.environment
+        own = {**service.unit.environment(service.host.text), "PGDATA": self.node.pgdata}
+        names = [name for name in _LOCATIONS if name in own and own[name] != inherited.get(name)]
+        if "PATH" in own and not set(own["PATH"].split(":")).issubset(self._path):
+            names.append("PATH")
+        return [f"{name}={own[name]}" for name in names]
+
+
+def autoctl_changes(
+    before: Deployment, after: Deployment, containers: Mapping[str, SurveyedContainer]
+) -> list[AutoctlChange]:
+    """Return the change of each container, in the order in which to make them on a running cluster."""
+    old, new = settings_by_host(before), settings_by_host(after)
+    changes = []
+    for node in before.autoctl_nodes:
+        host = node.settings.host
+        values = {key: value for key, value in new[host].items() if value != old[host].get(key)}
+        if host != before.keepers[-1].settings.host:  # set it once, when the others are in the quorum
+            values.pop(_SYNC_STANDBYS, None)
+        if values:
+            changes.append(AutoctlChange(containers[host], node, old[host], values))
+    # An isolated primary must demote itself before the monitor replaces it, even halfway through the changes.
+    fences_later = any(int(own.new.get(_FENCE, 0)) > int(own.old.get(_FENCE, 0)) for own in changes)
+    return sorted(changes, key=lambda change: change.node.is_monitor != fences_later)
+
+
+def settings_by_host(deployment: Deployment) -> dict[str, dict[str, str]]:
+    """Return PostgreSQL's parameters on each host, and pg_autoctl's ``timeout.*``, ``node.*`` and ``formation.*``."""
+    found = {}
+    for node in deployment.autoctl_nodes:
+        values = {name: at.text for name, at in node.server.parameters.entries.items()}
+        scope, formation = "pgautofailover" if node.is_monitor else "timeout", deployment.formation
+        values |= {f"{scope}.{name}": str(value) for name, value in node.timeouts.items()}
+        if not node.is_monitor:
+            values["node.candidate_priority"] = str(formation.priority(node.name))
+            values["node.replication_quorum"] = str(formation.is_in_quorum(node.name)).lower()
+            values[_SYNC_STANDBYS] = str(formation.number_sync_standbys)
+        found[node.settings.host] = values
+    return found
+
+
+def _literal(value: str) -> str:
+    return value if value.isdecimal() else "'" + value.replace("'", "''") + "'"
+
+
+def _double_quoted(text: str) -> str:
+    return shlex.quote(text) if set(text) & set('"$`\\') else f'"{text}"'
