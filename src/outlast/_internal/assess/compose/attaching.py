@@ -150,9 +150,9 @@ async def attach_copy(name: str, agent: Path, found: JoinedCluster, spec: Cluste
     # Store the other roles' passwords too, so that they are redacted from logs.
     others = {role: word for role, word in reversed(found.logins) if word}
     passwords = others | {superuser[0]: superuser[1], user: password}
-    monitor, login = _monitor_login(found)
-    if "password" in login:
-        passwords[login["user"]] = login.pop("password")
+    monitor = _monitor_login(found)
+    if "password" in monitor:
+        passwords[monitor["user"]] = monitor.pop("password")
     credentials.choose(folder, passwords)
     passfile = credentials.generate(folder, passwords).passfile
     record = {
@@ -160,8 +160,6 @@ async def attach_copy(name: str, agent: Path, found: JoinedCluster, spec: Cluste
         "project": name,
         "agent": str(agent),
         "sync": spec.sync,
-        "monitor": monitor,
-        "monitor_dsn": make_conninfo(**login, passfile=str(passfile)),
         "dcs": [member.name for member in spec.dcs],
         "containers": {member.host: asdict(_recorded(member, found, spec)) for member in found.members},
     }
@@ -182,11 +180,14 @@ async def attach_copy(name: str, agent: Path, found: JoinedCluster, spec: Cluste
         clients=make_conninfo(clients, user=user),
         outage_s=facts["outage_s"],
     )
+    if monitor:
+        dsn = make_conninfo(**monitor, passfile=str(passfile))
+        attached = replace(attached, monitor=dsn, dcs=(f"{monitor['host']}:{monitor['port']}",))
     await attach(attached, ["load"])
 
 
-def _monitor_login(found: JoinedCluster) -> tuple[str, dict[str, str]]:
-    """Return the monitor's host and the parameters with which to log in as the nodes do, or else ("", {})."""
+def _monitor_login(found: JoinedCluster) -> dict[str, str]:
+    """Return libpq's parameters for logging in to the monitor as the nodes do, or {} if there is none."""
     for member in found.members:
         if (monitor := found.autoctl.get(member.host)) and monitor.is_monitor:
             keeper = found.autoctl[found.members[0].host]
@@ -194,8 +195,8 @@ def _monitor_login(found: JoinedCluster) -> tuple[str, dict[str, str]]:
             login = {"host": member.address, "port": str(monitor.port), "user": "autoctl_node"}
             if password := found.members[0].environment.get("PGPASSWORD"):
                 login["password"] = password
-            return member.host, login | {key: stated[key] for key in stated.keys() & _LOGIN_KEYS}
-    return "", {}
+            return login | {key: stated[key] for key in stated.keys() & _LOGIN_KEYS}
+    return {}
 
 
 def _recorded(member: SurveyedContainer, found: JoinedCluster, spec: ClusterSpec) -> ClusterContainer:

@@ -1,4 +1,4 @@
-"""Turns a fix to the containers' files into a patch of the user's Compose project, plus commands for the running one."""
+"""Turns a fix to the containers' files into a patch of the user's Compose project, plus commands."""
 
 from __future__ import annotations
 

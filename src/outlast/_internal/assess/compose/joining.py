@@ -34,7 +34,6 @@ from outlast._internal.base.secrets import redacted_log
 from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
-from outlast._internal.deployment.model.pg_auto_failover_limits import require_one_formation
 from outlast._internal.deployment.stack.facts import logins
 from outlast._internal.lab.hosts.docker.project_control import ProjectControl
 from outlast._internal.places.as_written.production.entry import pooler_passwords
@@ -302,7 +301,6 @@ async def _preferred(primary: SurveyedContainer, control: ProjectControl, top: P
 
     The node that registers first becomes the primary. That race must not decide which failures are tested.
     """
-    require_one_formation(deployment_in(top))
     try:
         await write_formation(control, primary, top)
     except HostError as error:

@@ -165,7 +165,7 @@ class _ScratchPlace(AttachedPlace):
             primary = await self._replace(run)
         self._running, tour = None, run.drill.tour
         # A monitor elects by priority, so its nodes are not interchangeable. The tour moves the primary itself.
-        if self._copy.cluster().monitor_node and not (tour and tour.primary):
+        if self._copy.cluster().attached.monitor and not (tour and tour.primary):
             primary = await self._copy.make_primary(run.spec.primary().name)
         self._primary = primary
         end = await super().run(run)

@@ -292,6 +292,16 @@ class Container:
         found = self.find(rf"""--{name}(?:=|[ \t]+)["']?([^\s"']+)""")
         return Text(found.match[1], found.at) if found else self.variable(*variables)
 
+    def variables_behind(self, name: str, *variables: str) -> Iterator[Text]:
+        """Yield the environment variables that decide the value of an ``option``, even through a script's own."""
+        value = self.option(name, *variables)
+        for key, text in self.env.items():
+            if value and text and text in value:
+                altered = Container(Text(self.name, self.at), self.service, self.project)
+                altered.env = self.env | {key: Text(f"{text}0", text.at)}
+                if altered.option(name, *variables) != value:
+                    yield text
+
     @cached_property
     def unseen_scripts(self) -> list[str]:
         """The scripts that the command refers to but that are not in the project."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from itertools import product
 from typing import Final
 
 from outlast._internal.base.config.importers.base import At, shown
@@ -29,6 +30,13 @@ from outlast._internal.translate.synchronous import take_sync
 
 _NAME: Final = re.compile(r"pg[_-]?auto[_-]?(failover|ctl)|pgaf|autoctl_node", re.IGNORECASE)
 _CREATE: Final = r"pg_autoctl[ \t]+create[ \t]+(monitor|postgres|coordinator|worker)"
+_OPTIONS: Final = {
+    "candidate-priority": ("PG_AUTOCTL_CANDIDATE_PRIORITY",),
+    "replication-quorum": ("PG_AUTOCTL_REPLICATION_QUORUM",),
+    "monitor": ("PG_AUTOCTL_MONITOR",),
+    "formation": (),
+}
+"""The options of a node that are imported, each with the variable that pg_autoctl reads instead."""
 _MILLISECONDS: Final = {"": 1, "ms": 1, "s": 1000, "min": 60_000}
 
 
@@ -72,7 +80,7 @@ class PgAutoFailoverContainers:
     def read(self, cluster: ContainerCluster, draft: Draft) -> None:
         """Import the node priorities, the synchronous mode, the server parameters and the timeouts into ``draft``."""
         for container, nodes in cluster.nodes.items():
-            priority = _setting(container, "candidate-priority", "PG_AUTOCTL_CANDIDATE_PRIORITY")
+            priority = _setting(container, "candidate-priority")
             if priority and not (re.fullmatch("[0-9]{1,3}", priority) and int(priority) <= 100):
                 draft.warn(
                     priority.at,
@@ -101,11 +109,21 @@ class PgAutoFailoverContainers:
             _take_timing([monitor, *cluster.nodes, *cluster.others.get("job", ())], draft)
         if not cluster.primary.find(_CREATE) and not _setting(cluster.primary, "kind"):
             report_unseen(cluster.primary, draft, Fact.SYNC, Fact.TIMING)
+        _accept_variables(cluster, draft)
 
 
-def _setting(container: Container, name: str, *variables: str) -> Text | None:
+def _accept_variables(cluster: ContainerCluster, draft: Draft) -> None:
+    """Note the variables from which an option was read, so that they are not reported as unused."""
+    noted = {note.at for note in draft.notes}
+    for container, (name, variables) in product(cluster.nodes, _OPTIONS.items()):
+        for value in container.variables_behind(name, *variables):
+            if value.at not in noted:
+                draft.accept(value.at, f"the value of pg_autoctl's --{name}")
+
+
+def _setting(container: Container, name: str) -> Text | None:
     """Return a setting from pg_autoctl's command-line options, its environment variables, or the node's ini file."""
-    if value := container.option(name, *variables):
+    if value := container.option(name, *_OPTIONS.get(name, ())):
         return value
     for file in container.files:
         if file.name.endswith(".ini") and (source := file.source):
@@ -121,7 +139,7 @@ def _setting(container: Container, name: str, *variables: str) -> Text | None:
 
 def _monitor_host(container: Container) -> str:
     uris = [value for value in container.env.values() if "autoctl_node" in value]
-    uri = _setting(container, "monitor", "PG_AUTOCTL_MONITOR") or "".join(uris[:1])
+    uri = _setting(container, "monitor") or "".join(uris[:1])
     match = re.search(r"(?:@|://(?![^/]*@)|\bhost=)([\w.-]+)", uri)
     return match[1] if match else ""
 
@@ -132,10 +150,7 @@ def _take_sync(cluster: ContainerCluster, draft: Draft) -> None:
     Unless ``number_sync_standbys`` is set explicitly, the monitor raises that setting to 1 when a second
     standby joins.
     """
-    quorum = {
-        container: _setting(container, "replication-quorum", "PG_AUTOCTL_REPLICATION_QUORUM")
-        for container in cluster.nodes
-    }
+    quorum = {container: _setting(container, "replication-quorum") for container in cluster.nodes}
     outside = {
         container: value
         for container, value in quorum.items()

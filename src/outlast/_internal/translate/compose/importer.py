@@ -86,7 +86,8 @@ _DATA_DIRECTORY: Final = re.compile(
     r"data(/|$)|pgroot|^/(var/lib|bitnami)/(postgresql|pgsql|patroni|etcd)(/|$)"
 )
 _PLAIN_COMMAND: Final = re.compile(
-    r"(exec )?(\S*python3? )?(\S*/)?(patroni(\.py)?|etcd|haproxy|pgbouncer|pgpool|postgres|-\S+)( [^;&|`]*)?"
+    r"(exec )?(\S*python3? )?(\S*/)?(patroni(\.py)?|etcd|haproxy|pgbouncer|pgpool|postgres"
+    r"|pg_autoctl create monitor|-\S+)( [^;&|`]*)?"
 )
 
 

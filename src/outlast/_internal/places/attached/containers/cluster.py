@@ -54,23 +54,16 @@ class ScratchCluster(AttachedCluster):
     def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> None:
         self.containers = ContainerMachines(lab.folder)
         facts = self.containers.facts
-        self.monitor_node: str = facts.get("monitor", "")
-        services = tuple(
-            replace(service, kind="monitor") if service.name == self.monitor_node else service
-            for service in spec.services
-        )
-        super().__init__(
-            lab, replace(spec, sync=facts["sync"], services=services), replace(attached, sync=facts["sync"])
-        )
+        super().__init__(lab, replace(spec, sync=facts["sync"]), replace(attached, sync=facts["sync"]))
         self.credentials = credentials.load(lab.folder)
         self.failback_s = facts["failback_s"]
         self.run_notes = {RULE_SETTINGS: facts["settings"]}
 
     @cached_property
     def _monitor(self) -> PrimaryManager:
-        facts, attachment = self.containers.facts, ATTACHMENTS[self.containers.facts["manager"]]
+        attachment = ATTACHMENTS[self.containers.facts["manager"]]
         assert isinstance(attachment, SwitchoverAttachment)
-        return attachment.manager(replace(self.attached.access, monitor=facts["monitor_dsn"]))
+        return attachment.manager(self.attached.access)
 
     def guard(self, kind: Fault) -> Fault:
         """Return a fault in the form that works on containers."""
@@ -109,18 +102,19 @@ class ScratchCluster(AttachedCluster):
                 last = await last_line(self.containers, host, self.credentials.passwords.values())
                 missing = f"the container of {host} is {state}, and its log ends with: {last}"
                 return replace(view, ready=False, missing=missing)
-        if self.monitor_node and (missing := await self._monitor_trouble()):
+        if self.attached.monitor and (missing := await self._monitor_trouble()):
             return replace(view, ready=False, missing=missing)
         return view
 
     async def _monitor_trouble(self) -> str:
         """Return why the monitor could not start a failover now, or ""."""
-        if await self.containers.state(self.monitor_node) == "paused":
-            return f"the monitor {self.monitor_node} is down"
+        (host,) = self.attached.monitor_hosts
+        if await self.containers.state(host) == "paused":
+            return f"the monitor {host} is down"
         try:
             return (await self._monitor.leadership()).unsettled
         except OSError as error:
-            return str(error) or f"the monitor {self.monitor_node} does not respond"
+            return str(error) or f"the monitor {host} does not respond"
 
     async def processes_on(self, node: str) -> Sequence[ProcessInfo]:
         """Return PostgreSQL's child processes, or none if the container is paused or stopped."""
@@ -165,7 +159,7 @@ class ScratchCluster(AttachedCluster):
         if (old := await self.primary()) is None:
             raise ClusterError(f"cannot run a {verb}: the cluster has no primary")
         member = self.containers.containers[target].member if target else None
-        if self.monitor_node:
+        if self.attached.monitor:
             await self._monitor.switchover(old, member and as_name(member))
             return await wait_for_successor(self.primary, old, MOVE_TIMEOUT_S, "primary")
         candidate = ["--candidate", member] if member else []
