@@ -20,7 +20,13 @@ from outlast._internal.deployment.formats.values import connection_options
 from outlast._internal.deployment.hosts import FIRST_BOOT, Stack, StackHost
 from outlast._internal.deployment.model.pgpool import PgpoolInstance
 from outlast._internal.deployment.model.repmgr import RepmgrNode
-from outlast._internal.deployment.services import configured_services, running, services_of, with_units
+from outlast._internal.deployment.services import (
+    SERVER_OWNERS,
+    configured_services,
+    running,
+    services_of,
+    with_units,
+)
 from outlast._internal.deployment.stack.facts import (
     host_facts,
     included_directories,
@@ -57,12 +63,12 @@ _WITHOUT_REPMGR: Final = RepmgrNode(FileSettings(FileSetting("repmgr", "")))
 
 
 def supply_first_boots(stack: Stack) -> None:
-    """Generate a first-boot script for each PostgreSQL host that lacks one, unless the cluster runs Patroni."""
+    """Generate a first-boot script for each PostgreSQL host that lacks one, unless its manager creates servers."""
     complete = with_units(stack)
     names = {service.host.name for service in running(complete, "postgres")}
     servers = {host.name: _NewServer(host) for host in complete.hosts if host.name in names}
     lacking = [host for host in stack.hosts if host.name in names and FIRST_BOOT not in host.files]
-    if not lacking or running(complete, "patroni"):
+    if not lacking or running(complete, *SERVER_OWNERS):
         return
     primary = next(iter(servers.values()))
     passwords = {

@@ -47,6 +47,14 @@ class ReadPortFacts(TypedDict):
     drops_primary_s: float
 
 
+class MonitorFacts(TypedDict):
+    """Where pg_auto_failover's monitor listens, and its name for the cluster."""
+
+    host: str
+    port: int
+    formation: str
+
+
 class StackFacts(TypedDict):
     """The ``stack`` section of a cluster file, which holds what Outlast derived from the user's deployment files.
 
@@ -60,7 +68,7 @@ class StackFacts(TypedDict):
             that production would not have. If there are several gaps, this is the first that Outlast recorded.
         unobserved: What ``outlast collect`` did not observe on the real hosts, or "".
         versions: The versions of the lab's programs. They are added when the lab is created.
-        manager: The cluster manager: ``patroni``, ``repmgr``, ``pgpool``, or ``streaming`` if there is none. Among
+        manager: The cluster manager: its system's name, or ``streaming`` if there is none. Among
             other things, it selects the rules by which logs are interpreted.
         entry: The connection string of the clients' entry point, without a user. The string names a database only if
             a pooler has an alias for the database.
@@ -86,6 +94,7 @@ class StackFacts(TypedDict):
     entry: str
     read_ports: NotRequired[dict[str, ReadPortFacts]]
     slot_copies: NotRequired[SlotCopyFacts]
+    monitor: NotRequired[MonitorFacts]
     ignore: NotRequired[list[str]]
     superuser: str
     hosts: dict[str, HostFacts]

@@ -66,6 +66,7 @@ from outlast._internal.places.as_written.running.baseline import (
     stack_baseline,
 )
 from outlast._internal.places.as_written.running.cluster import StackCluster, SwitchableStack
+from outlast._internal.places.as_written.running.managers import STACK_TYPES
 from outlast._internal.places.as_written.sandbox import hosts, roots
 from outlast._internal.places.as_written.scenarios.differing_hosts import RepeatedFailures
 from outlast._internal.places.as_written.scenarios.failures import StackFailures
@@ -84,6 +85,7 @@ from outlast._internal.places.as_written.software.lacking import provide_lacking
 from outlast._internal.places.as_written.software.patroni_changes import is_usable
 from outlast._internal.places.as_written.software.postgres_features import provide_features, require_features
 from outlast._internal.places.as_written.software.upgrade import patroni_upgrade
+from outlast._internal.places.as_written.startup.formation import FormationInstallation, FormationRehearsal
 from outlast._internal.places.as_written.startup.installation import Installation
 from outlast._internal.places.as_written.startup.named_objects import add_named_roles_and_slots
 from outlast._internal.places.as_written.startup.observed_catalog import match_observed_catalog
@@ -215,7 +217,8 @@ class AsWrittenSystem(System[StackCluster]):
         async with lifecycle.empty_lab(spec.runtime, name, plan) as lab:
             write_spec(lab.folder, spec)
             cluster, stack, postgres = await self._make_hosts(lab, spec)
-            await Rehearsal(cluster, stack, postgres, _ignore).run_until(deadline_s)
+            rehearsal = FormationRehearsal if "monitor" in cluster.facts else Rehearsal
+            await rehearsal(cluster, stack, postgres, _ignore).run_until(deadline_s)
 
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
         """Fetch the PostgreSQL and Patroni that the user's hosts run, if the user allows that.
@@ -267,7 +270,7 @@ class AsWrittenSystem(System[StackCluster]):
         return facts_of(spec).get("versions", {})
 
     def needs_own_build(self, spec: ClusterSpec) -> bool:
-        return facts_of(spec)["manager"] == "repmgr"  # conda-forge's PostgreSQL lacks repmgr's extension
+        return manager_system(spec).needs_extension
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
         """Return the failure scenarios that an assessment tests on this cluster."""
@@ -392,15 +395,14 @@ class AsWrittenSystem(System[StackCluster]):
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> StackCluster:
         """Return the cluster that runs in a lab."""
-        return (SwitchableStack if facts_of(spec)["manager"] in ("patroni", "repmgr") else StackCluster)(
-            lab, spec
-        )
+        return STACK_TYPES.get(facts_of(spec)["manager"], StackCluster)(lab, spec)
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> StackCluster:
         """Create the hosts, and return once the cluster is healthy and accepts writes at the clients' address."""
         cluster, stack, postgres = await self._make_hosts(lab, spec)
         await _publish_entry(cluster)
-        await Installation(cluster, stack, postgres, progress).run()
+        installation = FormationInstallation if "monitor" in cluster.facts else Installation
+        await installation(cluster, stack, postgres, progress).run()
         return cluster
 
     async def _make_hosts(self, lab: Lab, spec: ClusterSpec) -> tuple[StackCluster, Stack, PostgresInstall]:

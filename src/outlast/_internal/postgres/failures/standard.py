@@ -174,6 +174,10 @@ class FailureCatalog:
         if delay_s > self.failover_s and len(self.standbys) == 1:
             yield self.reader_blocks_promotion(self.standbys[0].name)
 
+    def untested_of_manager(self) -> Iterator[UntestedItem]:
+        """Yield the failures that the manager cannot survive by design, wherever it runs."""
+        yield from ()
+
     def supports(self, name: str) -> bool:
         """Return whether to test the extra failure scenario ``name`` (see ``failures.selection``) with this manager.
 
@@ -198,6 +202,7 @@ class FailureCatalog:
 
     def untested(self) -> Iterator[UntestedItem]:
         """Yield the failures that a DBA would expect but that are not tested, each with the reason."""
+        yield from self.untested_of_manager()
         if not self.standbys:
             yield UntestedItem(
                 "Network partitions, the loss of a standby, and a switchover", "the cluster has only one node"

@@ -95,13 +95,11 @@ class KeeperFailures(FailureCatalog):
             pinned=True,
         )
 
-    def untested(self) -> Iterator[UntestedItem]:
-        """Yield the failures that are not tested, starting with the loss of both the primary and the monitor."""
+    def untested_of_manager(self) -> Iterator[UntestedItem]:
         yield UntestedItem(
             "The primary fails while the monitor is down",
             "only the monitor can start a failover, so writes stop until the primary or the monitor recovers",
         )
-        yield from super().untested()
 
 
 class KeeperRemedies(RemedyCatalog):

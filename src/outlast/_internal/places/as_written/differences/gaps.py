@@ -32,7 +32,7 @@ from outlast._internal.places.as_written.software.programs import is_fetched, la
 
 _SUPPLIED: Final = re.compile(
     r"sudo|systemctl|patroni(ctl)?|postgres|postmaster|psql|initdb|(create|drop)(db|user)|repmgrd?|.*-check-db-dir"
-    r"|pg_(ctl|basebackup|rewind|isready|controldata|archivecleanup|dump|restore)"
+    r"|pg_(ctl|autoctl|basebackup|rewind|isready|controldata|archivecleanup|dump|restore)"
 )
 """Matches the programs that never count as missing, because the lab provides them."""
 _CLOUD_PROGRAMS: Final = re.compile(

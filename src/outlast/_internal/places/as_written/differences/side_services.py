@@ -27,6 +27,7 @@ _ROUTINE_WORK: Final = re.compile(
 _CHANGES_CLUSTER: Final = re.compile(
     r"\b(systemctl|service)\b.*\b(start|stop|restart|reload|kill)\b"
     r"|\bpatronictl\b.*\b(switchover|failover|restart|reinit|reload|pause|resume|edit-config|remove)\b"
+    r"|\bpg_autoctl +(perform|enable|disable|set|drop|stop|reload|config +set)\b"
     r"|\brepmgr\b.*\b(promote|follow|switchover|rejoin|pause)\b|\bip +a\w* +(add|del)"
     r"|\b(pg_ctl(cluster)?|pg_promote|pg_wal_replay_pause|pg_drop_replication_slot|pcp_\w+|etcdctl +(put|del|rm|member)"
     r"|p?kill(all)?|reboot|iptables|nft)\b|(?i:alter system)"
@@ -34,7 +35,7 @@ _CHANGES_CLUSTER: Final = re.compile(
 _SIGNALS_ITSELF: Final = re.compile(
     r"(?m)^(Exec(?:Stop|StopPost|Reload)\s*=)"
     r"(?!.*\b(?:patroni|postgres(?:ql)?|postmaster|repmgrd|pgpool2?|pgbouncer|haproxy|keepalived|vip-manager"
-    r"|etcd|consul|zookeeper)\b)(.*?)\bp?kill(?:all)?\b"
+    r"|pg_autoctl|etcd|consul|zookeeper)\b)(.*?)\bp?kill(?:all)?\b"
 )
 """Matches the ``kill`` with which a unit stops or reloads its own process. Such a line names no cluster program."""
 _JOB: Final = re.compile(r".*/systemd/.*\.(timer|socket|path|mount)|/etc/cron.*|/var/spool/cron.*")

@@ -17,6 +17,7 @@ from outlast._internal.deployment.hosts import Stack, StackHost
 from outlast._internal.deployment.model.patroni import local_config
 from outlast._internal.deployment.services import (
     DEFAULT_UNITS,
+    SERVERS,
     STORES,
     HostService,
     configured_services,
@@ -83,7 +84,7 @@ def _note_absent_services(stack: Stack, host: StackHost) -> None:
             # Without Patroni, PostgreSQL or the DCS on this host, the lab may test a different cluster from the
             # user's: the unit may be skipped only because a file was not copied. Such a difference is "decisive",
             # which means that it can change the results.
-            is_lost = service.program in {"patroni", "postgres", *STORES} - started
+            is_lost = service.program in {*SERVERS, *STORES} - started
             stack.differ(host.name, reason, f"{unit.name}.service does not start", decisive=is_lost)
         for name in (
             required for required in unit.related("Requires") if is_masked(required, host.files, host.text)

@@ -33,6 +33,7 @@ _NOT_FOUND: Final = re.compile(r"(\S+: command not found|(?<=\d: )\S+: not found
 _NAMES: Final = {
     **{name: name for name in ("pgbouncer", "pgpool", "haproxy", "keepalived", "etcd", "patroni")},
     "repmgr": "repmgrd",
+    **dict.fromkeys(("pg_autoctl", "pgautofailover"), "pg_autoctl"),
     "postgres": "postgresql",
 }
 

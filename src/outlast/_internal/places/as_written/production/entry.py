@@ -21,6 +21,7 @@ from outlast._internal.deployment.model.vip_manager import vip_manager_of
 from outlast._internal.deployment.services import HostService, running, services_of
 from outlast._internal.deployment.stack.facts import host_facts, logins, statements
 from outlast._internal.deployment.stack.passwords import pgpool_logins
+from outlast._internal.places.as_written.production.formation import FORMATION_ROLES, admits_only_superuser
 from outlast._internal.places.as_written.production.observed import application_roles
 from outlast._internal.places.as_written.production.settings import script_code, server_settings
 
@@ -101,7 +102,9 @@ def entry_of(stack: Stack) -> str:
     )
     if len(ends) > 1:
         entry += " target_session_attrs=read-write"
-    if has_certificate:
+    # pg_autoctl's self-signed certificates cannot be verified, and a new base backup copies the primary's.
+    keepers = Deployment.of(stack).keepers
+    if has_certificate and all(node["ssl.sslmode"].text == "verify-full" for node in keepers):
         entry += " sslmode=verify-full"
     return entry
 
@@ -178,7 +181,7 @@ def pooler_passwords(stack: Stack) -> dict[str, str]:
 
 def service_roles(stack: Stack) -> set[str]:
     """Return the roles with which the cluster's own programs log in."""
-    roles = {name for name, _ in logins(stack).values()} | pgpool_logins(stack).keys()
+    roles = {name for name, _ in logins(stack).values()} | pgpool_logins(stack).keys() | FORMATION_ROLES
     for pooler in map(pgbouncer_of, running(stack, "pgbouncer")):
         roles.add(pooler.value("auth_user"))
         roles |= set(pooler.console_users) - set(application_roles(stack))
@@ -187,11 +190,12 @@ def service_roles(stack: Stack) -> set[str]:
 
 def application(stack: Stack) -> tuple[str, str, str]:
     """Return the clients' likely role and database, and the pooler's name for that database."""
-    reserved = service_roles(stack)
+    reserved, deployment = service_roles(stack), Deployment.of(stack)
     poolers = [pgbouncer_of(service) for service in running(stack, "pgbouncer")]
     rules = [
         rule
         for host in stack.hosts
+        if host.name not in deployment.witness_hosts
         for rule in embedded_rules(statements(host))
         if rule.method in PASSWORD_METHODS and not rule.is_local and rule.databases != [REPLICATION]
     ]
@@ -202,6 +206,10 @@ def application(stack: Stack) -> tuple[str, str, str]:
     observed = [name for name in application_roles(stack) if name in admitted or not admitted]
     users = [*observed, *admitted, *pooler_passwords(stack)]
     user = next((name for name in users if _PLAIN_NAME.fullmatch(name) and name not in reserved), "appuser")
+    if deployment.keepers and not poolers:
+        database = deployment.keepers[0]["postgresql.dbname"].text or "postgres"
+        if admits_only_superuser(stack) or any(rule.covers_login(database, user) for rule in rules):
+            return user, database, database
     for databases in (pooler.databases for pooler in poolers[:1]):
         if databases and "*" not in databases:
             alias = next(filter(_PLAIN_NAME.fullmatch, databases), next(iter(databases)))

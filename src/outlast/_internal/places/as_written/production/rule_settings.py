@@ -14,11 +14,12 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.haproxy import CheckTiming, HaproxyConfig
 from outlast._internal.deployment.model.patroni import PatroniDeployment
 from outlast._internal.deployment.model.patroni_local import REJOIN_SWITCHES
+from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode, FormationSettings
 from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig
 from outlast._internal.deployment.model.pgpool import PgpoolInstance
 from outlast._internal.deployment.model.repmgr import RepmgrNode
 from outlast._internal.deployment.model.servers import parameter_values
-from outlast._internal.deployment.services import HostService
+from outlast._internal.deployment.services import SERVER_OWNERS, SERVERS, HostService
 from outlast._internal.deployment.stack.facts import has_checksums, stated_standby_names, sync_of
 from outlast._internal.places.as_written.production.entry import virtual_addresses
 from outlast._internal.results.history.rule_settings import ON_HOST
@@ -47,7 +48,9 @@ def _of_cluster(deployment: Deployment) -> _Settings:
     proxies = (name for name in ("pgbouncer", "haproxy", "pgpool") if deployment.running(name))
     yield "route", next(proxies, "vip" if virtual_addresses(stack) else "libpq")
     yield "sync", sync_of(stack)
-    listed = standby_names(stated_standby_names(deployment)).count
+    listed = (
+        standby_names(stated_standby_names(deployment)).count or deployment.formation.number_sync_standbys
+    )
     yield (
         "sync_standbys",
         patroni.dynamic.synchronous_node_count if patroni.dynamic.is_synchronous else listed or 1,
@@ -66,6 +69,8 @@ def _by_host(deployment: Deployment) -> Iterator[tuple[str, _Settings]]:
         yield host, _of_server(server.parameters)
     for node in deployment.repmgr_nodes:
         yield node.settings.host, _of_repmgr(node)
+    for member in deployment.autoctl_nodes:
+        yield member.settings.host, _of_autoctl(member, deployment.formation)
     for pgpool in deployment.pgpools:
         yield pgpool.settings.host, _of_pgpool(pgpool, deployment)
     for pooler in deployment.pgbouncer:
@@ -116,16 +121,32 @@ def _of_repmgr(node: RepmgrNode) -> _Settings:
     yield "repmgr.child_nodes_disconnect_command", "set" if has_fence else ""
 
 
+def _of_autoctl(node: AutoctlNode, formation: FormationSettings) -> _Settings:
+    yield from ((f"pg_auto_failover.{name}", value) for name, value in node.timeouts.items())
+    yield (
+        "pg_auto_failover.replication-quorum",
+        "on" if all(map(formation.is_in_quorum, formation.nodes)) else "off",
+    )
+    yield "pg_auto_failover.number-sync-standbys", formation.number_sync_standbys
+
+
 def _of_pgpool(pgpool: PgpoolInstance, deployment: Deployment) -> _Settings:
     hosts = {host.address: host.name for host in deployment.stack.hosts}
     for backend in pgpool.backends:
         yield f"backend.{backend.number}", hosts.get(deployment.stack.address_of(backend.host), backend.host)
     yield "pgpool.auto_failback", pgpool.is_on("auto_failback")
-    yield "pgpool.promotes", pgpool.has_failover_command or bool(deployment.running("patroni", "repmgrd"))
+    yield (
+        "pgpool.promotes",
+        pgpool.has_failover_command or bool(deployment.running(*SERVER_OWNERS, "repmgrd")),
+    )
 
 
 def _node_addresses(deployment: Deployment) -> set[str]:
-    return {service.host.address for service in deployment.running("patroni", "postgres")}
+    return {
+        service.host.address
+        for service in deployment.running(*SERVERS)
+        if service.host.name not in deployment.witness_hosts
+    }
 
 
 def _of_pgbouncer(pooler: PgbouncerConfig, deployment: Deployment) -> _Settings:

@@ -49,8 +49,7 @@ def _are_interchangeable(stack: Stack, facts: StackFacts, first: StackHost, othe
         for path in host.files
     ]
     shared = [facts["entry"], "\n".join(f"{name} {address}" for name, address in stack.names.items())]
-    if stack.live_settings:
-        shared.append(stack.live_settings.text)
+    shared += [file.text for file in stack.shared_files]
     pairs += [(text, text) for text in shared]
     return all(_is_mirrored(text, twin_text, swaps) for text, twin_text in pairs)
 

@@ -42,7 +42,7 @@ def remember(known: KnownStack, *, watches_files: bool = True) -> None:
     """
     stack, section = known.stack, known.document["stack"]
     files = [
-        stack.live_settings,
+        *stack.shared_files,
         stack.versions_file,
         *(file for host in stack.hosts for file in host.files.values()),
     ]

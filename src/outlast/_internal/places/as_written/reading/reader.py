@@ -17,7 +17,7 @@ from outlast._internal.deployment.loose.saving import read_saved_differences
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.keepalived import keepalived_of
 from outlast._internal.deployment.model.patroni import local_config
-from outlast._internal.deployment.services import running, supply_packaged_units
+from outlast._internal.deployment.services import SERVERS, running, supply_packaged_units
 from outlast._internal.deployment.stack import facts
 from outlast._internal.deployment.stack.clusters import find_clusters
 from outlast._internal.deployment.stack.first_boot import supply_first_boots
@@ -37,11 +37,12 @@ from outlast._internal.places.as_written.production.entry import (
     entry_of,
     virtual_addresses,
 )
+from outlast._internal.places.as_written.production.formation import complete_formation
 from outlast._internal.places.as_written.production.rule_settings import rule_settings
 from outlast._internal.places.as_written.reading.arguments import listed_files
 from outlast._internal.places.as_written.reading.known_stacks import KnownStack, recall, remember
 from outlast._internal.places.as_written.sandbox.patroni_files import hold_back
-from outlast._internal.places.as_written.section import ROUTE, SYSTEM, StackFacts, facts_of
+from outlast._internal.places.as_written.section import ROUTE, SYSTEM, MonitorFacts, StackFacts, facts_of
 from outlast._internal.review.files.observed import unobserved
 from outlast._internal.review.next_steps import naming_next_steps
 
@@ -114,17 +115,16 @@ def read_stack(
     note_gaps(stack)
     stack.gaps += lab_gaps(stack)
     supply_packaged_units(stack.hosts)
-    if not running(stack, "patroni", "postgres"):
+    if not running(stack, *SERVERS):
         raise ConfigError(
-            "no host starts Patroni or PostgreSQL",
+            "no host starts Patroni, pg_autoctl or PostgreSQL",
             file=stack.origin,
-            hint="add a line such as 'enable patroni.service' to HOST/etc/systemd/system-preset/50-stack.preset. "
-            "For pg_auto_failover, whose files do not run as written, use: outlast assess pg_auto_failover",
+            hint="add a line such as 'enable patroni.service' to HOST/etc/systemd/system-preset/50-stack.preset",
         )
-    if not running(stack, "patroni"):
-        supply_first_boots(stack)
-        if live := stack.live_settings:
-            stack.differ(live.origin, "Patroni's live settings", "no host runs Patroni", decisive=False)
+    supply_first_boots(stack)
+    complete_formation(stack)
+    if not running(stack, "patroni") and (live := stack.live_settings):
+        stack.differ(live.origin, "Patroni's live settings", "no host runs Patroni", decisive=False)
     _start_with_founder(stack)
     require_auth_function(stack)
     note_units(stack)
@@ -241,8 +241,8 @@ def _document(
 ) -> dict[str, Any]:
     hosts = {host.name: facts.host_facts(host) for host in stack.hosts}
     members = {host.name: {"name": host.name, "address": host.address} for host in stack.hosts}
-    witnesses = Deployment.of(stack).witness_hosts
-    nodes = [name for name, host in hosts.items() if host["port"] and name not in witnesses]
+    deployment = Deployment.of(stack)
+    nodes = [name for name, host in hosts.items() if host["port"] and name not in deployment.witness_hosts]
     stores = facts.dcs_members(stack)
     delays, (user, database, alias) = list(facts.delays(stack)), application(stack)
     stack.differ(
@@ -272,6 +272,11 @@ def _document(
         section["read_ports"] = read_ports
     if slot_copies := facts.slot_copies(stack):
         section["slot_copies"] = slot_copies
+    kinds = dict.fromkeys(members, "host")
+    if monitor := deployment.monitor:
+        name = monitor.service.host.name
+        section["monitor"] = MonitorFacts(host=name, port=monitor.port, formation=deployment.formation.name)
+        kinds[name] = "monitor"
     if cluster:
         section["cluster"] = cluster
     return {
@@ -281,7 +286,7 @@ def _document(
         "nodes": [members[name] for name in nodes],
         "dcs": [members[name] for name in stores],
         "services": [
-            member | {"kind": "host"} for name, member in members.items() if name not in nodes + stores
+            member | {"kind": kinds[name]} for name, member in members.items() if name not in nodes + stores
         ],
         "sync": facts.sync_of(stack),
         "watchdog": any("/dev/watchdog" in host.files for host in stack.hosts),

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Collection
 from dataclasses import dataclass
-from typing import Final, cast
+from typing import cast
 
 from outlast._internal.base.errors import ClusterError
 from outlast._internal.deployment.services import running
@@ -16,8 +15,6 @@ from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.running.cluster import StackCluster
 from outlast._internal.places.as_written.sandbox import hosts
 from outlast._internal.postgres.servers.baseline import Baseline, take_baseline
-
-_AWAITED: Final = ("Sync Standby", "Quorum Standby")
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,25 +51,12 @@ async def stack_baseline(cluster: StackCluster) -> StackBaseline:
 async def confirm_failover(cluster: StackCluster, has_other_primary: bool) -> None:
     """Check that the lab can be reused after a failover, and raise ClusterError if it cannot.
 
-    Patroni must have recorded the current synchronous standbys. If the primary has changed, all nodes must also be
+    The manager must have recorded the current roles. If the primary has changed, all nodes must also be
     configured alike.
     """
-    facts = cluster.facts
-    if facts["manager"] != "patroni":
-        raise ClusterError(f"Outlast cannot see what {facts['manager']} remembers of a failover")
-    if has_other_primary and not are_nodes_alike(stack_of(cluster.spec), facts):
+    if has_other_primary and not are_nodes_alike(stack_of(cluster.spec), cluster.facts):
         raise ClusterError("the primary has changed, and the nodes differ")
-    # Patroni promotes only a standby that the DCS lists as synchronous. The DCS may lag one loop behind PostgreSQL.
-    awaited = [node.name for node in (await cluster.view()).nodes if node.sync in ("sync", "quorum")]
-    if not awaited:
-        return
-    done = await cluster.patronictl(awaited[0], "list", "--format", "json")
-    try:
-        recorded = {member["Member"] for member in json.loads(done.stdout) if member["Role"] in _AWAITED}
-    except (ValueError, KeyError) as error:
-        raise ClusterError("patronictl lists no members") from error
-    if recorded != {facts["hosts"][name]["member"] for name in awaited}:
-        raise ClusterError("the DCS does not name the synchronous standbys yet")
+    await cluster.confirm_recorded_roles()
 
 
 async def _host_state(cluster: StackCluster, holders: Collection[str]) -> frozenset[tuple[str, str]]:

@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import errno
 import os
-import re
 from collections.abc import Collection, Coroutine, Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -89,7 +88,7 @@ class StackCluster(HostControl, FeaturedServers):
         }
         self.stated_client_dsn = self.facts["entry"]
         self.host_addresses: Mapping[str, str] = self.facts["names"]
-        self._ways: dict[str, tuple[str, int]] = {}
+        self._ways: dict[tuple[str, int], tuple[str, int]] = {}
         self._recordings: Path | None = None
 
     async def _client_commit(self, connection: views.Connection) -> str:
@@ -108,13 +107,25 @@ class StackCluster(HostControl, FeaturedServers):
 
         The Unix sockets and then TCP are tried until pg_hba.conf admits the login. The way that worked is cached.
         """
+        connection = await self._connect(node, self.facts["hosts"][node]["port"], database, timeout_s, user)
+        if self._recordings is not None:
+            # Ignore errors here. If the connection is broken, the caller's next query reports that.
+            with contextlib.suppress(psycopg.Error, OSError):
+                ((started,),) = await views.fetch_within(connection, f"SELECT {SERVER_START}", timeout_s)
+                note_servers(self._recordings, {started: node})
+        return connection
+
+    async def _connect(
+        self, node: str, server_port: int, database: str, timeout_s: float, user: str = "postgres"
+    ) -> views.Connection:
         if not self.lab.hosts[node].is_on:
             raise psycopg.OperationalError("its host is powered off")
         superuser = self.facts["superuser"]
         options = f"-c statement_timeout={int(timeout_s * 1000)} -c synchronous_commit=local"
         if user != "postgres":
             options += f" -c role={user}"
-        ways = [self._ways[node]] if node in self._ways else self._ways_to(node)
+        known = self._ways.get((node, server_port))
+        ways = [known] if known else self._ways_to(node, server_port)
         errors = []
         for host, port in ways:
             dsn = make_conninfo(
@@ -140,17 +151,12 @@ class StackCluster(HostControl, FeaturedServers):
             except psycopg.OperationalError as error:
                 errors.append(one_line(error).rpartition("failed: ")[2])
                 continue
-            self._ways[node] = host, port
-            if self._recordings is not None:
-                # Ignore errors here. If the connection is broken, the caller's next query reports that.
-                with contextlib.suppress(psycopg.Error, OSError):
-                    ((started,),) = await views.fetch_within(connection, f"SELECT {SERVER_START}", timeout_s)
-                    note_servers(self._recordings, {started: node})
+            self._ways[node, server_port] = host, port
             return connection
-        raise psycopg.OperationalError("; ".join(dict.fromkeys(errors)))
+        raise psycopg.OperationalError("; ".join(dict.fromkeys(errors)) or "it has no socket")
 
-    def _ways_to(self, node: str) -> list[tuple[str, int]]:
-        root, port = hosts.root_of(self.lab, node), self.facts["hosts"][node]["port"]
+    def _ways_to(self, node: str, port: int) -> list[tuple[str, int]]:
+        root = hosts.root_of(self.lab, node)
         # Skip symlinks: they would be resolved outside the sandbox, and could lead to the user's real server.
         sockets = [
             path
@@ -158,7 +164,10 @@ class StackCluster(HostControl, FeaturedServers):
             if (path := root / name / f".s.PGSQL.{port}").exists()
             and not any(entry.is_symlink() for entry in (path, path.parent, root / "run"))
         ]
-        return [*((str(path.parent), port) for path in sockets), ("127.0.0.1", self.lab.published[node].port)]
+        ways = [(str(path.parent), port) for path in sockets]
+        if node in self.lab.published and port == self.facts["hosts"][node]["port"]:
+            ways.append(("127.0.0.1", self.lab.published[node].port))
+        return ways
 
     def path_on_this_machine(self, node: str, path: Path) -> Path:
         """Translate a path on a node into a path on this machine. Symlinks are resolved within the node's root."""
@@ -198,6 +207,8 @@ class StackCluster(HostControl, FeaturedServers):
                 [await self.process_ids(member.name, name) for name in self.process_names(member.name)]
             )
             role = Role.DCS if member in self.spec.dcs else Role.BALANCER
+            if "pg_autoctl" in self.services(member.name):
+                role = Role.MONITOR
             nodes.append(
                 NodeView(member.name, role, member.address, 0, None, "running" if runs else "stopped", runs)
             )
@@ -229,21 +240,22 @@ class StackCluster(HostControl, FeaturedServers):
         return None
 
     async def restart(self, node: str) -> None:
-        """Run ``patronictl restart``, or restart PostgreSQL's unit."""
-        before, facts = await self.started_at(node), self.facts["hosts"][node]
-        if "patroni" in facts["units"]:
-            members = await self.patronictl(node, "list", "--format", "json")
-            if not (scope := re.search(r'"Cluster": "([^"]+)"', members.stdout)):
-                raise ClusterError(f"patronictl on {node} lists no members: {_summary(members)}")
-            done = await self.patronictl(node, "restart", "--force", scope[1], facts["member"])
-        else:
-            done = await self._run(node, "systemctl", "restart", facts["units"]["postgres"])
+        """Restart PostgreSQL through whatever has started it: the cluster manager, or its own unit."""
+        before = await self.started_at(node)
+        done = await self._request_restart(node)
 
         async def unchanged() -> str:
             is_new = await self.started_at(node) not in (None, before)
-            return "" if is_new else _summary(done) or "no new server answers"
+            return "" if is_new else summary_of(done) or "no new server answers"
 
         await wait_for(unchanged, 0 if done.code else 30, f"PostgreSQL on {node} to restart")
+
+    async def _request_restart(self, node: str) -> Completed:
+        return await self._run(node, "systemctl", "restart", self.services(node)["postgres"])
+
+    async def confirm_recorded_roles(self) -> None:
+        """Raise ClusterError unless the manager is as ready for a failover as it is in a new lab."""
+        raise ClusterError(f"Outlast cannot see what {self.facts['manager']} remembers of a failover")
 
     async def patronictl(self, node: str, *arguments: str) -> Completed:
         """Run ``patronictl`` on a node, with the configuration file and the environment of that node's Patroni."""
@@ -251,9 +263,9 @@ class StackCluster(HostControl, FeaturedServers):
         argv = ["patronictl", "-c", facts["config"], *arguments]
         return await self._run(node, "outlast-with-environment", facts["units"]["patroni"], *argv)
 
-    async def _run(self, node: str, *argv: str) -> Completed:
+    async def _run(self, node: str, *argv: str, user: str = "postgres") -> Completed:
         try:
-            return await hosts.run_on(self.lab.hosts[node], *argv, user="postgres", timeout_s=COMMAND_S)
+            return await hosts.run_on(self.lab.hosts[node], *argv, user=user, timeout_s=COMMAND_S)
         except TimeoutError:
             raise StalledError(f"the command on {node} did not finish within {COMMAND_S:g} s") from None
 
@@ -423,15 +435,19 @@ class StackCluster(HostControl, FeaturedServers):
 
 
 class SwitchableStack(StackCluster):
-    """A lab that runs the user's files under Patroni or repmgr, which have commands for a switchover and a failover."""
+    """A lab that runs the user's files under a manager that has commands for a switchover and a failover."""
 
     async def switchover(self, target: str | None) -> str:
-        """Run ``patronictl switchover`` or ``repmgr standby switchover``."""
+        """Run the manager's command for a switchover, and return the new primary."""
         return await self._move("switchover", target)
 
     async def failover(self, target: str | None) -> str:
-        """Run ``patronictl failover`` or ``repmgr standby promote``."""
+        """Run the manager's command for a failover, and return the new primary."""
         return await self._move("failover", target)
+
+    async def _request_move(self, verb: str, node: str, *, is_chosen: bool) -> Completed:
+        """Run the command on a standby. Unless that ``is_chosen`` as the target, the manager may promote another."""
+        raise ClusterError(f"{self.facts['manager']} has no command for a {verb}")
 
     @keeping_probes()
     async def _move(self, verb: str, target: str | None) -> str:
@@ -443,21 +459,13 @@ class SwitchableStack(StackCluster):
             target
             or max(standbys, key=lambda standby: (standby.sync in ("sync", "quorum"), standby.lsn or 0)).name
         )
-        facts = self.facts["hosts"][node]
-        if self.facts["manager"] == "patroni":
-            candidate = ["--candidate", facts["member"]] if target or verb == "failover" else []
-            done = await self.patronictl(node, verb, "--force", *candidate)
-        else:
-            action = verb.replace("failover", "promote")
-            done = await self._run(
-                node, "repmgr", "-f", facts["config"], "standby", action, "--siblings-follow"
-            )
+        done = await self._request_move(verb, node, is_chosen=bool(target))
 
         async def unmoved() -> str:
             has_moved = await self.primary() not in (None, view.primary)
-            return "" if has_moved else f"{self.facts['manager']} on {node}: {_summary(done)}"
+            return "" if has_moved else f"{self.facts['manager']} on {node}: {summary_of(done)}"
 
-        # patronictl and repmgr both wait until the primary has moved, so only a short wait is needed here.
+        # The managers' commands wait until the primary has moved, so only a short wait is needed here.
         # `accepted` turns a timeout into StalledError, so that a failed command counts as a failure of the cluster
         # and not as a refused request.
         with accepted():
@@ -465,7 +473,7 @@ class SwitchableStack(StackCluster):
         return str(await self.primary())
 
 
-def _summary(done: Completed) -> str:
+def summary_of(done: Completed) -> str:
     """Return the end of a command's output, without tables."""
     lines = (done.stdout + done.stderr).splitlines()
     return " ".join(line for line in lines if not line.startswith(("|", "+")))[-400:]

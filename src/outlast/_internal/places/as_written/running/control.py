@@ -10,7 +10,7 @@ from typing import Final
 
 from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.errors import ClusterError, HostError, StalledError
-from outlast._internal.deployment.services import STORES
+from outlast._internal.deployment.services import SERVER_OWNERS, STORES
 from outlast._internal.deployment.stack.facts import MANAGERS
 from outlast._internal.lab.hosts.base import Lab, Program
 from outlast._internal.lab.interfaces.sealed_hosts import SHUTDOWN_S
@@ -53,7 +53,7 @@ class HostControl(ABC):
         return self.facts["hosts"][host]["units"] if host in self.facts["hosts"] else {}
 
     def has_manager(self, host: str) -> bool:
-        """Return whether a host runs Patroni, repmgrd or Pgpool-II."""
+        """Return whether a host runs a cluster manager."""
         return not MANAGERS.keys().isdisjoint(self.services(host))
 
     def dcs_program(self) -> str:
@@ -87,7 +87,7 @@ class HostControl(ABC):
         The cluster manager comes first. The last are PgBouncer, HAProxy and PostgreSQL, in that order.
         """
         names = set(self.services(node))
-        if "patroni" in names:
+        if names.intersection(SERVER_OWNERS):
             names.add("postgres")
         return tuple(sorted(names, key=lambda name: _ORDER.index(name) if name in _ORDER else len(MANAGERS)))
 

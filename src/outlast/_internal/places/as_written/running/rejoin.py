@@ -9,7 +9,7 @@ from outlast._internal.base.errors import OutlastError
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.formats.units import BY_HAND, listed_units
 from outlast._internal.deployment.hosts import FIRST_BOOT
-from outlast._internal.deployment.services import services_of
+from outlast._internal.deployment.services import SERVER_OWNERS, services_of
 from outlast._internal.lab.interfaces.base import Cluster, Killable
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.places.as_written.guest.init import BOOTED
@@ -24,7 +24,7 @@ _STARTS_SERVER: Final = re.compile(r"\bsystemctl .*\bstart postgres|\bpg_ctl(clu
 async def is_replaced_primary(cluster: Cluster, node: str) -> bool:
     """Return whether starting a stopped server would give the cluster a second primary."""
     facts = facts_of(cluster.spec)["hosts"][node]
-    if "postgres" not in facts["units"] or "patroni" in facts["units"]:
+    if "postgres" not in facts["units"] or facts["units"].keys() & SERVER_OWNERS:
         return False
     return not _is_standby(cluster, node) and (await cluster.view()).primary not in (None, node)
 
@@ -47,11 +47,11 @@ def _has_boot_script(cluster: Cluster, node: str) -> bool:
 async def awaits_operator(cluster: Cluster, node: str) -> bool:
     """Return whether a node's PostgreSQL is down and only an operator may start it.
 
-    This applies only to a node without Patroni. Either nothing starts the server at boot, or the node is a
+    This applies only to a server with its own unit. Either nothing starts the server at boot, or the node is a
     former primary and another node has taken over.
     """
     units, host = facts_of(cluster.spec)["hosts"][node]["units"], cluster.lab.hosts[node]
-    if "postgres" not in units or "patroni" in units or not host.is_on:
+    if "postgres" not in units or units.keys() & SERVER_OWNERS or not host.is_on:
         return False
 
     async def booting() -> str:

@@ -6,7 +6,7 @@ import json
 from collections.abc import Collection, Mapping
 from typing import Final, TypedDict
 
-from outlast._internal.deployment.services import STORES
+from outlast._internal.deployment.services import SERVER_OWNERS, STORES
 from outlast._internal.places.as_written.guest.firmware import BOOTS
 from outlast._internal.places.as_written.running.control import HostControl
 
@@ -86,8 +86,8 @@ def _if_replaced(control: HostControl, host: str, running: Mapping[str, list[str
     """Return the programs that must run after a reboot if `host` is not the primary then.
 
     A host that was not the primary needs all programs that it ran before. A former primary may keep programs stopped
-    on purpose. Under Patroni, it needs only the DCS and the programs that also run on a standby. Under other
-    managers, it needs only the DCS, because it stays fenced until an operator rejoins it.
+    on purpose. If its manager rejoins it, it needs only the DCS and the programs that also run on a standby.
+    Otherwise it needs only the DCS, because it stays fenced until an operator rejoins it.
     """
     standbys = [node.name for node in control.spec.nodes if node.name != host]
     data = control.root_of(host) / control.facts["hosts"][host]["data"].lstrip("/")
@@ -95,6 +95,6 @@ def _if_replaced(control: HostControl, host: str, running: Mapping[str, list[str
     if not is_node or (data / "standby.signal").exists():
         return running[host]
     kept = set(STORES)
-    if "patroni" in control.services(host):
+    if control.services(host).keys() & SERVER_OWNERS:
         kept.update(program for standby in standbys for program in running[standby])
     return [program for program in running[host] if program in kept]

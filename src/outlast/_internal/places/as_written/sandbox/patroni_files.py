@@ -11,7 +11,13 @@ from outlast._internal.deployment.formats.units import STOPPED
 from outlast._internal.deployment.hosts import DATA_FILES, LIVE_SETTINGS, Stack, StackHost
 from outlast._internal.deployment.model.patroni import local_config
 from outlast._internal.deployment.model.servers import CONFIG_FILES
-from outlast._internal.deployment.services import HostService, list_units, running, services_of
+from outlast._internal.deployment.services import (
+    SERVER_OWNERS,
+    HostService,
+    list_units,
+    running,
+    services_of,
+)
 from outlast._internal.deployment.stack.facts import host_facts, included_directories
 from outlast._internal.places.as_written.production.settings import script_code
 
@@ -28,20 +34,18 @@ _CREATED: Final = (
 def hold_back(stack: Stack) -> None:
     """Move aside the files that would block Patroni's bootstrap.
 
-    On Patroni's hosts, also mark the units that start PostgreSQL directly as stopped, so that the first boot skips
-    them.
+    Where a manager starts PostgreSQL, also mark the units that start it directly as stopped, so that the first boot
+    skips them.
     """
+    for manager in running(stack, *SERVER_OWNERS):
+        servers = [service for service in services_of(manager.host) if service.program == "postgres"]
+        list_units(manager.host, STOPPED, *(server.unit.name for server in servers))
     for patroni in running(stack, "patroni"):
         host = patroni.host
         # Patroni's dynamic settings (``patronictl show-config``) may refer to certificates and directories. The lab
         # creates those only if a file on the host mentions them, so copy the settings to the host.
         if stack.live_settings:
             host.supply(f"/etc/outlast/{LIVE_SETTINGS}", stack.live_settings.text)
-        list_units(
-            host,
-            STOPPED,
-            *(service.unit.name for service in services_of(host) if service.program == "postgres"),
-        )
         data = host_facts(host)["data"].rstrip("/")
         if data:
             for path in host.matching(f"{data}/*"):

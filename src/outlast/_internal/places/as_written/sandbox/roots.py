@@ -13,6 +13,7 @@ from typing import Final
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.private_files import write_private
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
+from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
 from outlast._internal.deployment.services import services_of
 from outlast._internal.deployment.stack.facts import (
     host_facts,
@@ -23,6 +24,7 @@ from outlast._internal.deployment.stack.facts import (
 from outlast._internal.lab.hosts.certificates import Authority
 from outlast._internal.places.as_written.guest.init import SETTINGS, InitSettings
 from outlast._internal.places.as_written.guest.processes import SSH_USER
+from outlast._internal.places.as_written.production.formation import home_of
 from outlast._internal.places.as_written.production.settings import server_settings
 from outlast._internal.places.as_written.software.programs import locate
 
@@ -37,7 +39,7 @@ _DIRECTORIES: Final = (
     "/var/log/pgbackrest",
 )
 _USERS: Final = re.compile(
-    r"(?m)(?:^[ \t]*(?:User=|Group=)|\b(?:script_user|user|group|sudo -u|su -) +|^user\s*=\s*)([a-z_][\w-]*)"
+    r"(?m)(?:^[ \t]*(?:User|Group) *= *|\b(?:script_user|user|group|sudo -u|su -) +|^user\s*=\s*)([a-z_][\w-]*)"
     r"|\b([a-z_][\w-]*)@"
 )
 _STATED_PATH: Final = re.compile(
@@ -107,6 +109,10 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
     ids = {name: place and 990 + place for place, name in enumerate(users)}
     homes = {name: f"/home/{name}" for name in users} | {"root": "/root"}
     homes["postgres"] = postgres_home(host)
+    autoctl_nodes = [
+        AutoctlNode.of(service) for service in services_of(host) if service.program == "pg_autoctl"
+    ]
+    homes |= {node.service.unit.get("User", "postgres"): home_of(node) for node in autoctl_nodes}
     names = {other.name: other.address for other in stack.hosts} | stack.names
     own = {
         "/etc/passwd": [f"{name}:x:{ids[name]}:{ids[name]}::{homes[name]}:/bin/bash" for name in users],
@@ -131,6 +137,7 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
         [*_DIRECTORIES, *homes.values()],
         ["/var/log/*.log", "/var/log/*/*.log", f"{data}/*log/*.log"],
     )
+    logs += [f"{node.pgdata}/*log/*.log" for node in autoctl_nodes]
     if any(
         "csvlog" in at.text and "stderr" not in at.text
         for at in server_settings(stack, "log_destination", host)

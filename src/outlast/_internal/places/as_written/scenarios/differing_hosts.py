@@ -27,6 +27,7 @@ from outlast._internal.results.history.assessment import UntestedItem
 _FAILURES: Final = {
     "patroni": ("primary-partition", "manager-kill", "manager-hang", *(f"{store}-stop" for store in STORES)),
     "postgres": ("primary-partition", "postgres-kill"),
+    "pg_autoctl": ("primary-partition", "manager-kill", "postgres-kill"),
     "repmgrd": ("primary-partition", "standby-link-cut"),
     "haproxy": ("haproxy-kill", "client-without-timeouts"),
 }

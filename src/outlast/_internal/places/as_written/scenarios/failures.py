@@ -10,7 +10,7 @@ from typing import Final
 from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.config.tour import Steering, TourStep
 from outlast._internal.deployment.model.deployment import Deployment
-from outlast._internal.deployment.services import running
+from outlast._internal.deployment.services import SERVER_OWNERS, running
 from outlast._internal.deployment.stack.facts import uses_raft
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.places.as_written.reading.effective import (
@@ -19,6 +19,7 @@ from outlast._internal.places.as_written.reading.effective import (
     manager_system,
 )
 from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.running.managers import STACK_TYPES
 from outlast._internal.places.as_written.scenarios.carriers import carriers_of
 from outlast._internal.places.as_written.scenarios.circumstances import circumstances_of
 from outlast._internal.places.as_written.scenarios.service_failures import (
@@ -43,9 +44,11 @@ class StackFailures(FailureCatalog):
 
     def __init__(self, spec: ClusterSpec) -> None:
         self._facts = facts_of(spec)
-        self.restarts_postgres = self._has_patroni = self._facts["manager"] == "patroni"
-        self._can_switch = self._has_patroni or self._facts["manager"] == "repmgr"
+        self._has_patroni = self._facts["manager"] == "patroni"
+        self._can_switch = self._facts["manager"] in STACK_TYPES
         stack = stack_of(spec)
+        # A manager that starts PostgreSQL also rejoins a lost node.
+        self.restarts_postgres = bool(running(stack, *SERVER_OWNERS))
         dynamic, self._uses_raft = Deployment.of(stack).patroni.dynamic, uses_raft(stack)
         self._ttl_s, self._loop_s, self._retry_s = (
             dynamic.timing[key] for key in ("ttl", "loop_wait", "retry_timeout")
@@ -82,9 +85,9 @@ class StackFailures(FailureCatalog):
         return "detach" if self._facts["manager"] == "pgpool" else self._manager_catalog.steering()
 
     def tour_step(self) -> TourStep:
-        """Only Patroni's switchover moves the clients too. repmgr's does not run ``promote_command``."""
+        """repmgr's switchover does not run ``promote_command``, so it may not move the clients."""
         common = replace(super().tour_step(), carriers=carriers_of(self.spec, stack_of(self.spec)))
-        return common if self._has_patroni else replace(common, move="loss")
+        return common if self.restarts_postgres else replace(common, move="loss")
 
     def redundant_hosts(self) -> list[str]:
         hosts = [*super().redundant_hosts(), *(service.name for service in self.spec.services)]
@@ -92,7 +95,7 @@ class StackFailures(FailureCatalog):
 
     def restarts_after_crash(self) -> bool:
         servers = running(stack_of(self.spec), "postgres")
-        return self._has_patroni or any(server.unit.get("Restart", "no") != "no" for server in servers)
+        return self.restarts_postgres or any(server.unit.get("Restart", "no") != "no" for server in servers)
 
     def standby_loss_stalls(self) -> bool:
         """Return whether losing a standby stalls clients. It does with Pgpool-II, whose sessions use every server."""
@@ -117,11 +120,13 @@ class StackFailures(FailureCatalog):
         return [name for name, host in self._facts["hosts"].items() if program in host["units"]]
 
     def tolerated_s(self) -> float:
-        """Return the seconds of disruption that the manager tolerates: Patroni's ``retry_timeout``, or else 0.
+        """Return the seconds of disruption that the manager tolerates: for Patroni, ``retry_timeout``.
 
         Without ``failsafe_mode``, a primary that cannot reach the DCS for longer than ``retry_timeout`` demotes itself.
         """
-        return self._retry_s if self._has_patroni else 0
+        if self._has_patroni:
+            return self._retry_s
+        return self._manager_catalog.tolerated_s() if self.restarts_postgres else 0
 
     def stall_range_s(self) -> tuple[float, float]:
         return self._manager_catalog.stall_range_s()
@@ -155,28 +160,28 @@ class StackFailures(FailureCatalog):
         return "after_failover" if self._has_patroni else super().partition_heal()
 
     def dangerous(self) -> Iterator[FailureMode]:
-        """Yield the failures in which the primary's Patroni dies or hangs.
+        """Yield the failures in which the manager that has started the primary's PostgreSQL dies or hangs.
 
-        These drills can pass without a failover, because systemd may restart Patroni.
+        These drills can pass without a failover, because systemd may restart the manager.
         """
+        if not self.restarts_postgres:
+            return
+        manager, away_s = "pg_autoctl", self.stall_range_s()[1] + BRIEF_S
+        if self._has_patroni:
+            manager, away_s = "Patroni", self._ttl_s + self._renewed_lease_s() + self._loop_s + BRIEF_S
         for fault, name, verb in (
             ("process_kill", "manager-kill", "dies"),
             ("process_pause", "manager-hang", "hangs"),
         ):
-            if self._has_patroni:
-                away_s, title = (
-                    self._ttl_s + self._renewed_lease_s() + self._loop_s + BRIEF_S,
-                    f"Patroni {verb} on the primary while PostgreSQL keeps running",
-                )
-                failure = self.failure(
-                    name,
-                    title,
-                    [step(fault, "primary", away_s, process="manager")],
-                    START_S + away_s + BRIEF_S,
-                    {},
-                    pinned=True,
-                )
-                yield replace(failure, extra_outage_s=self._renewed_lease_s())
+            failure = self.failure(
+                name,
+                f"{manager} {verb} on the primary while PostgreSQL keeps running",
+                [step(fault, "primary", away_s, process="manager")],
+                START_S + away_s + BRIEF_S,
+                {},
+                pinned=True,
+            )
+            yield replace(failure, extra_outage_s=self._renewed_lease_s())
 
     def _renewed_lease_s(self) -> float:
         """Return the seconds by which a failover may be delayed if a watchdog reset also takes down the DCS leader.
@@ -220,6 +225,9 @@ class StackFailures(FailureCatalog):
         for host in self.spec.members()[len(nodes) :]:
             if lone := self._services.lone_proxy_loss(host.name):
                 yield lone
+            elif host.name in self._hosts_of("pg_autoctl"):
+                for failure in self._manager_catalog.of_manager():
+                    yield replace(failure, drill=replace(failure.drill, route=self.route))
             elif host in self.spec.services:
                 off = step("host_power_off", host.name, self.failover_s + 3)
                 yield self.survived(f"{host.name}-power-off", f"{host.name} loses power", off)
@@ -238,7 +246,7 @@ class StackFailures(FailureCatalog):
                 timeline = tuple(replace(cut, params={"peers": ",".join(pools)}) for cut in timeline)
             if failure.origin == "weakness" and name != "client-without-timeouts":
                 yield replace(failure, drill=replace(failure.drill, route=self.route, timeline=timeline))
-        if not self._has_patroni and len(self.standbys) > 1:
+        if not self.restarts_postgres and len(self.standbys) > 1:
             yield self.weakness(self._lagging_favourite())
 
     def _lagging_favourite(self) -> FailureMode:
@@ -274,7 +282,8 @@ class StackFailures(FailureCatalog):
             )
         yield from self._services.untested()
         yield from self.untested_on_sealed_hosts()
-        if not self._has_patroni:
+        yield from self._manager_catalog.untested_of_manager()
+        if not self.restarts_postgres:
             yield UntestedItem(
                 "Your own way of bringing back a node whose PostgreSQL stays down",
                 "the tour copies the primary's data; write your runbook as a drill with the action command",

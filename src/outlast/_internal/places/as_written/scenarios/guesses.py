@@ -21,7 +21,7 @@ from outlast._internal.places.as_written.production.observed import observed_rol
 
 _KILLS: Final = ("process_kill", "crash_loop")
 _HOST_LOSSES: Final = ("host_power_off", "host_shutdown")
-_PROGRAMS: Final = {"manager": ("patroni", "repmgrd"), "postmaster": ("postgres",)}
+_PROGRAMS: Final = {"manager": ("patroni", "pg_autoctl", "repmgrd"), "postmaster": ("postgres",)}
 _WATCHDOG: Final = "/dev/watchdog"
 
 

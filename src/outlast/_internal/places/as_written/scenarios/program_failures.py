@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cached_property
 
+from outlast._internal.deployment.services import SERVER_OWNERS, running
 from outlast._internal.lab.interfaces.assessment import ProgramFailure
 from outlast._internal.places.as_written.production.client_path import (
     PROXIES,
@@ -37,7 +38,7 @@ class StackProgramCatalog(ProgramCatalog):
         return _restart(self._proxies[0]) if self._proxies else self._crash()
 
     def _read_only_primary(self) -> ProgramFailure | UntestedItem:
-        if facts_of(self._spec)["manager"] == "patroni":
+        if running(stack_of(self._spec), *SERVER_OWNERS):
             return super()._read_only_primary()
         return UntestedItem(READ_ONLY, "your cluster manager does not rejoin an old primary by itself")
 

@@ -19,7 +19,7 @@ from outlast._internal.base.errors import UnavailableError
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.hosts import Stack, StackHost
 from outlast._internal.deployment.releases import is_older, version_key, version_number
-from outlast._internal.deployment.services import HostService, running
+from outlast._internal.deployment.services import SERVERS, HostService, running
 from outlast._internal.deployment.stack.facts import sync_of, uses_raft, version_of
 from outlast._internal.lab.interfaces.builds import own_program
 from outlast._internal.lab.interfaces.programs import printed_by
@@ -49,6 +49,7 @@ _LABELS: Final = {
     "etcd": "etcd",
     "consul": "Consul",
     "repmgrd": "repmgr",
+    "pg_autoctl": "pg_auto_failover",
     "pgpool": "Pgpool-II",
     "pgbouncer": "PgBouncer",
     "haproxy": "HAProxy",
@@ -198,7 +199,7 @@ class LabPrograms:
 
     def _mismatches(self, service: HostService) -> Iterator[LabDifference]:
         host, name, version = service.host, service.program, self._version(service)
-        if name in ("patroni", "postgres"):
+        if name in SERVERS:
             stated = host.versions.get("postgres", self.postgres.version)
             major = version_key(stated)[0]
             # `AsWrittenSystem.prepare` reports a lab that does not run the major version that the files select.

@@ -13,16 +13,26 @@ from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.services import HostService, running, services_of
 from outlast._internal.places.as_written.production.settings import script_code
 from outlast._internal.places.as_written.software.packages import install_program
-from outlast._internal.places.as_written.software.programs import layers, locate, postgres_for
+from outlast._internal.places.as_written.software.programs import (
+    locate,
+    manager_extension,
+    postgres_for,
+)
 from outlast._internal.postgres.builds.fetch import fetch
 from outlast._internal.postgres.builds.fetch_consent import may_fetch
 from outlast._internal.postgres.builds.install import installed
 
-_PACKAGES: Final = {"ip": "iproute2", "sshd": "openssh", "killall": "psmisc"}
+_PACKAGES: Final = {
+    "ip": "iproute2",
+    "sshd": "openssh",
+    "killall": "psmisc",
+    "pg_autoctl": "pg_auto_failover",
+}
 _DAEMONS: Final = (
     "haproxy",
     "pgbouncer",
     "pgpool",
+    "pg_autoctl",
     "keepalived",
     "vip-manager",
     "consul",
@@ -51,7 +61,11 @@ def require_programs(spec: ClusterSpec, stack: Stack) -> None:
     if {"consul", f"postgresql {spec.version}"} & set(lacking) and (extra := extras.missing("fetch")):
         steps.insert(0, str(extra.hint))
     hint = "to fetch programs when a run needs them, add --fetch"
-    if running(stack, "repmgrd") and "repmgr" not in lacking and "postgres" not in spec.bin:
+    if (
+        (extension := manager_extension(stack))
+        and extension.name not in lacking
+        and "postgres" not in spec.bin
+    ):
         try:
             postgres_for(stack, spec.version)
         except UnavailableError as error:
@@ -66,9 +80,9 @@ def lacking_programs(spec: ClusterSpec, stack: Stack) -> list[str]:
         lacking.add("postgresql-common")
     if "postgres" in spec.bin:
         return sorted(lacking)
-    if running(stack, "repmgrd"):
-        if not any(any(layer.glob("lib/postgresql/*/bin/repmgrd")) for layer in layers()):
-            lacking.add("repmgr")
+    if extension := manager_extension(stack):
+        if not extension.bin_directories():
+            lacking.add(extension.name)
     elif spec.version and all(build.major != spec.version for build in installed()):
         lacking.add(f"postgresql {spec.version}")
     return sorted(lacking)

@@ -28,6 +28,7 @@ PACKAGES: Final = {
     "iproute2": ("iproute2",),
     "keepalived": ("keepalived",),
     "openssh": ("openssh-client", "openssh-server"),
+    "pg_auto_failover": ("pg-auto-failover-cli", "^postgresql-[0-9]+-auto-failover$"),
     "pgbackrest": ("pgbackrest",),
     "pgbouncer": ("pgbouncer",),
     "pgpool": ("pgpool2",),

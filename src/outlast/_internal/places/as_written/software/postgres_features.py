@@ -13,6 +13,7 @@ from outlast._internal.base.errors import UnavailableError
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.services import SERVERS
 from outlast._internal.deployment.stack.facts import host_facts
 from outlast._internal.places.as_written.production.settings import script_code, server_settings
 from outlast._internal.postgres.builds.fetch import fetch, fetched
@@ -61,7 +62,7 @@ def _contains(program: Path, text: str) -> bool:
 def _settings(stack: Stack) -> str:
     """Return the effective settings, the pg_hba rules and the scripts in which a server may use a feature."""
     deployment = Deployment.of(stack)
-    lines = [script_code(service.host) for service in deployment.running("patroni", "postgres")]
+    lines = [script_code(service.host) for service in deployment.running(*SERVERS)]
     for name in ("wal_compression", "default_toast_compression", "timezone", "log_timezone"):
         lines += [f"{name} = {setting.text}" for setting in server_settings(stack, name)]
     lines += [local.settings["bootstrap.initdb"].text for local in deployment.patroni.members.values()]

@@ -45,6 +45,40 @@ class HostPrograms:
     etcd: Path | None
 
 
+@dataclass(frozen=True, slots=True)
+class ManagerExtension:
+    """A manager's extension of PostgreSQL, which only Debian's builds have.
+
+    Attributes:
+        package: The end of its package's name, after ``postgresql-VERSION-``.
+        sign: A file that the package puts below ``/usr/lib/postgresql/VERSION``.
+    """
+
+    name: str
+    program: str
+    library: str
+    package: str
+    sign: str
+
+    def bin_directories(self) -> list[Path]:
+        """Return the directories, on a lab's host, of the builds that have the extension."""
+        signs = (path for layer in layers() for path in layer.glob(f"lib/postgresql/*/{self.sign}"))
+        return [_on_host(path.parents[1] / "bin") for path in signs]
+
+
+_EXTENSIONS: Final = (
+    ManagerExtension("repmgr", "repmgrd", "repmgr", "repmgr", "bin/repmgrd"),
+    ManagerExtension(
+        "pg_auto_failover", "pg_autoctl", "pgautofailover", "auto-failover", "lib/pgautofailover.so"
+    ),
+)
+
+
+def manager_extension(stack: Stack) -> ManagerExtension | None:
+    """Return the extension that the user's cluster manager needs, if any."""
+    return next((extension for extension in _EXTENSIONS if running(stack, extension.program)), None)
+
+
 def layers() -> list[Path]:
     """Return the directories that are overlaid to form a lab host's /usr.
 
@@ -109,22 +143,15 @@ def postgres_for(
 
     `own` is the directory of a build that the user chose with ``bin.postgres``.
     """
-    if own and running(stack, "repmgrd") and not (own / "repmgrd").exists():
-        raise UnavailableError(f"bin.postgres: {own} lacks repmgrd; install repmgr for that build")
-    if running(stack, "repmgrd") and not own:
-        for layer in layers():
-            for repmgrd in layer.glob(f"lib/postgresql/{version or '*'}/bin/repmgrd"):
-                directory = _on_host(repmgrd.parent)
-                if build := next((build for build in installed() if build.bin_dir == directory), None):
-                    _require_libraries(stack, build)
-                return build or PostgresInstall(directory.parent.name, directory, "machine")
-        others = [path.parts[-3] for layer in layers() for path in layer.glob("lib/postgresql/*/bin/repmgrd")]
-        raise UnavailableError(
-            f"this machine has repmgr only for PostgreSQL {others[0]}; add --set version={others[0]}, or install "
-            f"postgresql-{version}-repmgr with its package manager"
-            if others
-            else "this machine lacks repmgr; run: outlast install repmgr"
-        )
+    if extension := manager_extension(stack):
+        if not own:
+            return _postgres_with(extension, stack, version)
+        if not (own / extension.program).exists() and not any(
+            build.has_library(extension.library) for build in installed(own)
+        ):
+            raise UnavailableError(
+                f"bin.postgres: {own} lacks {extension.program}; install {extension.name} for that build"
+            )
     libraries = sorted(_preloaded(stack))
     if version is None and libraries:
         version = next(
@@ -146,6 +173,22 @@ def postgres_for(
     )
     _require_libraries(stack, postgres)
     return postgres
+
+
+def _postgres_with(extension: ManagerExtension, stack: Stack, version: int | None) -> PostgresInstall:
+    directories = extension.bin_directories()
+    for directory in directories:
+        if version is None or directory.parent.name == str(version):
+            if build := next((build for build in installed() if build.bin_dir == directory), None):
+                _require_libraries(stack, build)
+            return build or PostgresInstall(directory.parent.name, directory, "machine")
+    if not directories:
+        raise UnavailableError(f"this machine lacks {extension.name}; run: outlast install {extension.name}")
+    other = directories[0].parent.name
+    raise UnavailableError(
+        f"this machine has {extension.name} only for PostgreSQL {other}; add --set version={other}, or install "
+        f"postgresql-{version}-{extension.package} with its package manager"
+    )
 
 
 def _require_libraries(stack: Stack, postgres: PostgresInstall) -> None:

@@ -20,7 +20,7 @@ from outlast._internal.deployment.hosts import DATA_FILES, FIRST_BOOT, VERSIONS_
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pgpool import PgpoolInstance
 from outlast._internal.deployment.model.servers import CONFIG_FILES
-from outlast._internal.deployment.services import HostService, running, services_of
+from outlast._internal.deployment.services import SERVER_OWNERS, SERVERS, HostService, running, services_of
 from outlast._internal.deployment.stack.facts import uses_raft
 from outlast._internal.deployment.stack.passwords import RANDOM_PASSWORD, pgpool_logins
 from outlast._internal.drill.workloads.config import CLIENT_HOST
@@ -49,7 +49,7 @@ from outlast._internal.postgres.servers.scram import verifier
 STEP_S: Final = 60.0
 REPORT_S: Final = 20.0
 POLL_S: Final = 0.25
-_SERVERS: Final = ("patroni", "postgres", "repmgrd")
+_SERVERS: Final = (*SERVERS, "repmgrd")
 _AWAITS_LEADER: Final = "waiting for leader to bootstrap"
 _PROXIES: Final = ("pgpool", "haproxy", "keepalived", "vip-manager")
 """The programs that start last, so that their first health check finds the servers running."""
@@ -167,15 +167,23 @@ class Installation:
 
     async def _create_primary(self) -> None:
         """Start the services that the servers need, run the first-boot scripts, and start the first node."""
-        everyone, first = self._stack.hosts, self._nodes[0]
-        await _together(self._start(host, *_SERVERS, *_PROXIES) for host in everyone)
-        for host in everyone:
-            if FIRST_BOOT in host.files:
-                script = host.origin_of(FIRST_BOOT) or "the lab's setup of replication"
-                await self._command(host, script, "env", _NO_WAIT, "bash", FIRST_BOOT)
-            if host is first and self._cluster.facts["manager"] != "patroni":
-                await self._create_stanza(first)
-        await self._start_primary(first)
+        await _together(self._start(host, *_SERVERS, *_PROXIES) for host in self._stack.hosts)
+        await self._create_servers()
+        await self._start_primary(self._nodes[0])
+
+    async def _create_servers(self) -> None:
+        for host in self._stack.hosts:
+            await self._run_first_boot(host)
+            if host is self._nodes[0] and self._cluster.facts["manager"] != "patroni":
+                await self._create_stanza(host)
+
+    async def _run_first_boot(self, host: StackHost) -> None:
+        if FIRST_BOOT in host.files:
+            script = host.origin_of(FIRST_BOOT) or "the lab's setup of replication"
+            await self._command(host, script, "env", _NO_WAIT, "bash", FIRST_BOOT)
+
+    async def _join_standbys(self) -> None:
+        await _together(self._start(host, "pgpool") for host in self._stack.hosts)
 
     @keeping_probes()
     async def _steps(self) -> None:
@@ -190,7 +198,7 @@ class Installation:
         await self._add_application(first)
         await self._reconfigure(first)
         self._progress("waiting for the standbys to join")
-        await _together(self._start(host, "pgpool") for host in everyone)
+        await self._join_standbys()
         await self._wait(self._unhealthy, "the cluster to become healthy", self._nodes)
         if any(await asyncio.gather(*map(self._configure_standby, self._nodes[1:]))):
             await self._wait(self._unhealthy, "the standbys to restart with their own settings", self._nodes)
@@ -266,10 +274,12 @@ class Installation:
             more_s = 20 * instances[0].number("wd_interval")
             await self._wait(unwatched, "Pgpool-II's life check", self._stack.hosts, more_s)
 
-    async def _command(self, host: StackHost, file: str, *argv: str, stdin: bytes = b"") -> None:
+    async def _command(
+        self, host: StackHost, file: str, *argv: str, stdin: bytes = b"", user: str = "postgres"
+    ) -> None:
         try:
             done = await hosts.run_on(
-                self._lab.hosts[host.name], *argv, user="postgres", timeout_s=STEP_S, stdin=stdin
+                self._lab.hosts[host.name], *argv, user=user, timeout_s=STEP_S, stdin=stdin
             )
         except TimeoutError as error:
             raise ClusterError(f"{file}: {error}") from error
@@ -371,7 +381,7 @@ class Installation:
                 strategy = " STRATEGY FILE_COPY" if connection.info.server_version >= 150000 else ""
                 await connection.execute(sql.SQL("CREATE DATABASE {}{}").format(database, sql.SQL(strategy)))
             await connection.execute(sql.SQL("ALTER DATABASE {} OWNER TO {}").format(database, role))
-            if self._cluster.facts["manager"] == "patroni":
+            if running(self._stack, *SERVER_OWNERS):
                 await self._add_pgpool_roles(connection)
             await add_named_databases(self._cluster, connection)
             await add_observed_roles(self._cluster, self._stack, host.name)

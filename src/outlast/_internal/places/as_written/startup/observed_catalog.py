@@ -196,7 +196,11 @@ async def _add_physical_slots(connection: Connection, cluster: StackCluster, sta
     members.update(setting.text for setting in server_settings(stack, "primary_slot_name"))
     named = {slot.name for slot in cluster.named_features.slots}
     for slot in observed.observed_slots(stack):
-        if slot.is_logical or slot.name in members | named or slot.name.startswith("repmgr_slot_"):
+        if (
+            slot.is_logical
+            or slot.name in members | named
+            or slot.name.startswith(("repmgr_slot_", "pgautofailover_standby_"))
+        ):
             continue
         with contextlib.suppress(errors.DuplicateObject):
             await connection.execute("SELECT pg_create_physical_replication_slot(%s)", [slot.name])

@@ -16,8 +16,9 @@ from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni import local_config
 from outlast._internal.deployment.model.repmgr import RepmgrNode
-from outlast._internal.deployment.services import HostService, running, services_of
+from outlast._internal.deployment.services import SERVER_OWNERS, SERVERS, HostService, running, services_of
 from outlast._internal.places.as_written.production.entry import listeners_of, virtual_addresses
+from outlast._internal.places.as_written.production.formation import admits_only_superuser
 from outlast._internal.places.as_written.startup.file_checks import may_change_before_start
 
 
@@ -117,13 +118,13 @@ def require_backends(stack: Stack, entry: str) -> None:
 def require_client_rule(stack: Stack, user: str, database: str) -> None:
     """Raise ConfigError if no pg_hba rule of the first node can admit the clients, directly or through a proxy."""
     first, proxies = (
-        running(stack, "patroni", "postgres")[0],
+        running(stack, *SERVERS)[0],
         [listener.service for listener in listeners_of(stack)],
     )
     # A pooler may log in as another role, and a local proxy may use the loopback address.
     is_indirect = any(proxy.program == "pgbouncer" or proxy.host is first.host for proxy in proxies)
     file, rules = _known_rules(stack, first)
-    if is_indirect or not rules:
+    if is_indirect or not rules or admits_only_superuser(stack):
         return
     rules = [rule for rule in rules if not rule.is_local]
     rules = [rule for rule in rules if rule.method in PASSWORD_METHODS and rule.databases != [REPLICATION]]
@@ -143,7 +144,7 @@ def require_client_rule(stack: Stack, user: str, database: str) -> None:
 
 def require_superuser_rule(stack: Stack) -> None:
     """Raise ConfigError if the pg_hba of a server without Patroni keeps Outlast from observing it."""
-    for server in () if running(stack, "patroni") else running(stack, "postgres"):
+    for server in () if running(stack, *SERVER_OWNERS) else running(stack, "postgres"):
         file, rules = _known_rules(stack, server)
         usable = [rule for rule in rules if rule.method in (*PASSWORD_METHODS, "peer", "ident")]
         if rules and all(rule.covers_login("postgres", "postgres") is False for rule in usable):

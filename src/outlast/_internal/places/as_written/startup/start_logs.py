@@ -12,7 +12,7 @@ from outlast._internal.base.clock import timestamp
 from outlast._internal.base.secrets import redacted_log
 from outlast._internal.deployment.hosts import StackHost
 from outlast._internal.deployment.model.servers import plain_server_files
-from outlast._internal.deployment.services import HostService
+from outlast._internal.deployment.services import SERVER_OWNERS, SERVERS, HostService
 from outlast._internal.drill.run.node_logs import end_of
 from outlast._internal.lab.clusters.early_exit import excerpt
 from outlast._internal.lab.hosts.state import state_folder
@@ -80,7 +80,7 @@ class StartLogs:
         host, name = service.host, service.unit.name
         if name in self.text(host, FAILED).split():
             return True
-        if service.program in ("patroni", "postgres") and _CANNOT_START.search(self.text(host, "postgresql")):
+        if service.program in SERVERS and _CANNOT_START.search(self.text(host, "postgresql")):
             return True
         if service.program == "patroni" and _LACKS_V2_API.search(self.text(host, "patroni")):
             return True
@@ -97,7 +97,7 @@ class StartLogs:
         """Return the message for a unit that has failed."""
         host, name = service.host, service.unit.name
         log_names = [unit_log(service.unit)]
-        if service.program == "patroni" and "postgresql" not in log_names:
+        if service.program in SERVER_OWNERS and "postgresql" not in log_names:
             log_names.append("postgresql")
         logs = [self.text(host, log_name) for log_name in log_names]
         if self.has_timed_out(service):

@@ -1,0 +1,107 @@
+"""Writes the scripts that create pg_auto_failover's monitor and nodes in a lab, with ``pg_autoctl create``.
+
+That command edits pg_hba.conf and pg_autoctl.cfg. The scripts then put the user's own files back, so that it repairs
+nothing. They hold passwords, and run as the unit's user, with its environment.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from shlex import join, quote
+from typing import Final
+
+from outlast._internal.base.sql_quoting import identifier, literal
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
+from outlast._internal.deployment.pg_autoctl_values import PRIORITY_DEFAULT
+from outlast._internal.deployment.stack.facts import included_directories
+from outlast._internal.places.as_written.production.formation import (
+    admits_only_superuser,
+    formation_logins,
+    is_memory_tuned,
+)
+
+_HEAD: Final = r"""
+umask 077
+given=$(mktemp -d)
+mkdir -p "$data" "$given/data"
+cp "$config" "$given/config"
+find "$data" -mindepth 1 -maxdepth 1 -exec mv -t "$given/data" {} +
+chmod 700 "$data"
+
+# These describe the roles in production, and the ids that its monitor assigned.
+rm -f "$given"/data/{*.signal,postgresql-auto-failover-standby.conf,PG_VERSION,postmaster.*}
+touch "$given/data/postgresql.auto.conf"
+sed -i '/^synchronous_standby_names/d; /^primary_/d' "$given/data/postgresql.auto.conf"
+
+restore() {
+  includes=$(grep "^include 'postgresql-auto-failover" "$data/postgresql.conf" || true)
+  cp -R "$given/data/." "$data/"
+  cp "$given/config" "$config"
+  touch "$data"/postgresql-auto-failover{,-standby}.conf
+  while read -r line; do
+    grep -qF "${line%% #*}" "$data/postgresql.conf" || sed -i "1i $line" "$data/postgresql.conf"
+  done <<< "$includes"
+  [ -z "$buffers" ] || printf '\nshared_buffers = %s\n' "$buffers" >> "$data/postgresql.conf"
+}
+"""
+_SINGLE_USER: Final = (
+    'postgres --single -F -D "$data" -c exit_on_error=on -c log_min_error_statement=panic '
+    "-c log_checkpoints=off postgres >/dev/null"
+)
+
+
+def creation_script(stack: Stack, node: AutoctlNode, client_role: str) -> str:
+    """Return the script that creates and registers a node. Its unit must not be running yet."""
+    deployment = Deployment.of(stack)
+    is_first = node.service.host is deployment.keepers[0].service.host
+    lines = [
+        f"data={quote(node.pgdata)}",
+        f"config={quote(node.service.config)}",
+        f"buffers={'128MB' if is_memory_tuned(node) else ''}",
+        *(join(["mkdir", "-p", directory]) for directory in included_directories(node.service.host)),
+        _HEAD,
+    ]
+    if node.is_monitor or is_first:
+        lines += _new_server(stack, node)
+    # pg_autoctl insists on these options, although it then takes most values from its file.
+    options = ["--pgdata", node.pgdata, "--pgport", str(node.port), *_security_options(node)]
+    if pg_ctl := node["postgresql.pg_ctl"].text:
+        options += ["--pgctl", pg_ctl]
+    if not node.is_monitor:
+        priority = deployment.formation.priority(node.name)
+        # The monitor refuses to start a formation with a node that it may not promote.
+        options += ["--candidate-priority", str(PRIORITY_DEFAULT if is_first and not priority else priority)]
+        options += ["--replication-quorum", str(deployment.formation.is_in_quorum(node.name)).lower()]
+        lines.append(f"export PG_AUTOCTL_MONITOR={quote(node.monitor_uri)}")
+    kind = "monitor" if node.is_monitor else "postgres"
+    lines += [join(["pg_autoctl", "create", kind, *options]), "restore"]
+    if admits_only_superuser(stack) and not node.is_monitor:
+        superuser = f'"?(postgres|{node.service.unit.get("User", "postgres")})"?'
+        edit = rf's/^(host\w*\s+\S+\s+{superuser})\s/\1,"{client_role}" /'
+        lines.append(f'sed -Ei {quote(edit)} "$data/pg_hba.conf"')
+    return "\n".join(lines)
+
+
+def _new_server(stack: Stack, node: AutoctlNode) -> Iterator[str]:
+    """Yield the commands that create a data directory, with the roles whose passwords an administrator sets."""
+    commands = []
+    if hashing := node.server.parameters["password_encryption"].text:
+        commands.append(f"SET password_encryption = {literal(hashing)}")
+    for login in formation_logins(stack):
+        if login.is_on_monitor == node.is_monitor:
+            password = literal(login.password) if login.password else "NULL"
+            verb = "ALTER" if login.user == node.service.unit.get("User", "postgres") else "CREATE"
+            commands.append(f"{verb} USER {identifier(login.user)} {login.attributes} PASSWORD {password}")
+    yield 'initdb -N --auth=trust -D "$data" >/dev/null'
+    yield f"printf '%s\\n' {join(commands)} | {_SINGLE_USER}"
+    yield "restore"
+
+
+def _security_options(node: AutoctlNode) -> list[str]:
+    method = node["postgresql.auth_method"].text
+    options = ["--skip-pg-hba"] if method in ("", "skip") else ["--auth", method]
+    if not node["ssl.active"].number(0):
+        return [*options, "--no-ssl"]
+    return [*options, "--ssl-self-signed"]

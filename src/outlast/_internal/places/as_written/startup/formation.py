@@ -1,0 +1,86 @@
+"""Starts a pg_auto_failover cluster for the first time: the monitor, the primary, and then each standby."""
+
+from __future__ import annotations
+
+from typing import cast
+
+import psycopg
+
+from outlast._internal.base.sql_quoting import literal
+from outlast._internal.deployment.hosts import FIRST_BOOT
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
+from outlast._internal.places.as_written.running.managers import MonitoredStack
+from outlast._internal.places.as_written.startup.autoctl_scripts import creation_script
+from outlast._internal.places.as_written.startup.installation import Installation
+from outlast._internal.places.as_written.startup.rehearsal import Rehearsal
+from outlast._internal.postgres.servers.remote_probe import one_line
+
+
+class FormationInstallation(Installation):
+    """Registers the nodes, and gives the monitor the formation's settings, which it keeps in its database."""
+
+    async def _create_servers(self) -> None:
+        deployment = Deployment.of(self._stack)
+        monitor, primary = deployment.monitor, deployment.keepers[0]
+        assert monitor is not None
+        for host in self._stack.hosts:
+            if host not in self._nodes:
+                await self._run_first_boot(host)
+        await self._create(monitor)
+        name, database = literal(primary.formation), literal(primary["postgresql.dbname"].text or "postgres")
+        await self._tell_monitor(
+            f"SELECT pgautofailover.create_formation({name}, 'pgsql', {database}, true, 0) "
+            f"WHERE NOT EXISTS (SELECT FROM pgautofailover.formation WHERE formationid = {name})"
+        )
+        await self._create(primary)
+
+    async def _join_standbys(self) -> None:
+        deployment = Deployment.of(self._stack)
+        formation, (primary, *standbys) = deployment.formation, deployment.keepers
+        await self._create_stanza(primary.service.host)
+        for node in standbys:
+            await self._create(node)
+        await super()._join_standbys()
+        await self._wait(self._unhealthy, "the standbys to register", self._nodes)
+        name, count = literal(formation.name), formation.number_sync_standbys
+        if formation.stated:
+            await self._tell_monitor(
+                f"SELECT pgautofailover.set_formation_number_sync_standbys({name}, {count}) "
+                f"FROM pgautofailover.formation WHERE formationid = {name} AND number_sync_standbys <> {count}"
+            )
+        if not formation.priority(primary.name):
+            await self._tell_monitor(
+                f"SELECT pgautofailover.set_node_candidate_priority({name}, {literal(primary.name)}, 0)"
+            )
+
+    async def _create(self, node: AutoctlNode) -> None:
+        """Create a node, with the user's first-boot script if its host has one, and start its unit."""
+        host, unit = node.service.host, node.service.unit
+        if FIRST_BOOT not in host.files:
+            await self._command(
+                host,
+                "pg_autoctl create",
+                *("outlast-with-environment", unit.name, "bash", "-ec", 'eval "$(cat)"'),
+                stdin=creation_script(self._stack, node, self._cluster.spec.user).encode(),
+                user=unit.get("User", "postgres"),
+            )
+        elif node.is_monitor or host.name != self._cluster.facts["monitor"]["host"]:
+            await self._run_first_boot(host)
+        await self._command(host, f"{unit.name}.service", "systemctl", "start", unit.name)
+
+    async def _tell_monitor(self, query: str) -> None:
+        """Run a query. The monitor may still be starting, and it refuses a change while it applies another."""
+
+        async def refusal() -> str:
+            try:
+                await cast("MonitoredStack", self._cluster).query_monitor(query)
+            except (psycopg.Error, OSError) as error:
+                return one_line(error)
+            return ""
+
+        await self._wait(refusal, "the monitor to accept the formation's settings", self._nodes)
+
+
+class FormationRehearsal(FormationInstallation, Rehearsal):
+    """Rehearses the start of the monitor and the primary."""
