@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast._internal.base.config.cluster import ClusterSpec, ServiceSpec
+from outlast._internal.base.config.traits import traits_of
 from outlast._internal.base.errors import OutlastError, UnavailableError
 from outlast._internal.lab.hosts.base import Lab
 from outlast._internal.lab.interfaces.base import (
@@ -57,6 +58,8 @@ def find_service(kind: str) -> Service | None:
 
 def absence_reason(spec: ClusterSpec, service: ServiceSpec) -> str | None:
     """Return why a cluster starts without one of its services, or None if it can run."""
+    if traits_of(spec.system).runs_user_files:  # the files start every service
+        return None
     kind = SERVICES.get(service.kind)
     owner = "another version of Outlast" if kind is None else kind.owner
     if kind is None or owner not in (None, spec.system):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from dataclasses import replace
+from pathlib import Path
 from typing import Any, Final
 
 import psycopg
@@ -23,6 +24,8 @@ from outlast._internal.postgres.servers import views
 from outlast._internal.postgres.servers.remote_probe import one_line
 
 _AWAITED: Final = ("Sync Standby", "Quorum Standby")
+_ADDRESS_LINE: Final = 5
+"""The index of the line in postmaster.pid that has the first listen address."""
 _STATES: Final = """
 SELECT nodename, reportedstate::text, goalstate::text, health, candidatepriority,
        now() - pg_postmaster_start_time() < current_setting('pgautofailover.startup_grace_period')::interval
@@ -79,6 +82,22 @@ class MonitoredStack(SwitchableStack):
     def monitor_node(self) -> str:
         """The monitor's host."""
         return self.facts["monitor"]["host"]
+
+    async def connect(
+        self, node: str, *, database: str = "postgres", user: str = "postgres", timeout_s: float = 2.0
+    ) -> views.Connection:
+        """Connect to a node, unless its server runs without a TCP port.
+
+        pg_autoctl starts such a server before a rewind. It ends it with a smart shutdown, which any session holds up.
+        """
+        path = Path(self.facts["hosts"][node]["data"], "postmaster.pid")
+        try:
+            address = self.path_on_this_machine(node, path).read_bytes().splitlines()[_ADDRESS_LINE]
+        except (OSError, IndexError):
+            address = b""
+        if self.lab.hosts[node].is_on and not address:
+            raise psycopg.OperationalError("PostgreSQL is not listening")
+        return await super().connect(node, database=database, user=user, timeout_s=timeout_s)
 
     async def query_monitor(self, query: str) -> list[Any]:
         """Return the rows of a query in the monitor's database. Raises psycopg.Error or OSError."""
