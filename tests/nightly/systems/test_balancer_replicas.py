@@ -2,22 +2,45 @@
 
 from __future__ import annotations
 
+import httpx
 import pytest
 from tests.ci.systems.test_balancers import PRODUCTION, SIMPLE, manager, needs_pgpool
+
+STATUS_URL = "http://127.0.0.1:18080/api/v1/status"
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ("--init --count 2", "only to add-replica"),
+        ("--add-replica extra --count 2", "cannot share a name"),
+        ("--status --rest-auth local", "only to init"),
+    ],
+)
+def test_an_option_that_cannot_take_effect_is_refused(arguments: str, message: str) -> None:
+    done = manager(*arguments.split())
+    assert (done.code, message in done.err) == (64, True)
 
 
 @needs_pgpool
 @pytest.mark.slow
-def test_a_replica_joins_and_leaves() -> None:
+def test_replicas_join_and_leave_and_the_api_counts_them_without_a_token() -> None:
     try:
-        assert manager("init", "--config", str(SIMPLE)).code == 0
+        assert manager("init", "--config", str(SIMPLE), "--rest-auth", "local").code == 0
         added = manager("--add-replica", "replica3", "--json")
         assert added.code == 0, added.err
         assert added.json["node"]["state"] == "streaming"
         removed = manager("--remove-replica", "replica3", "--json")
         assert removed.code == 0, removed.err
         assert removed.json["nodes"] == ["primary1", "replica1", "replica2"]
+        several = manager("--add-replica", "--count", "2", "--json")
+        assert [(node["name"], node["state"]) for node in several.json["added"]] == [
+            ("replica3", "streaming"),
+            ("replica4", "streaming"),
+        ]
         assert manager("status").code == 0
+        assert httpx.get(STATUS_URL).json()["healthy_nodes"] == 5
+        assert httpx.get(STATUS_URL, headers={"Sec-Fetch-Site": "cross-site"}).status_code == 401
     finally:
         assert manager("destroy").code == 0
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
+from ipaddress import IPv4Network
 from typing import Any
 
 import jwt
@@ -192,6 +194,59 @@ def test_a_forged_expired_or_unsigned_token_is_rejected(api: Api) -> None:
         assert api.ask("GET", "/nodes", headers={"Authorization": f"Bearer {token}"})[0] == 401
     unsigned = jwt.encode({"sub": "admin", "exp": 2**31}, "", algorithm="none")
     assert api.ask("GET", "/nodes", headers={"Authorization": f"Bearer {unsigned}"})[0] == 401
+
+
+def without_token(pool: FakePool, peer: str = "10.0.0.1") -> TestClient:
+    """Return a client of an API with ``rest_auth=local``."""
+    app = make_app(Balancer("lb", pool, pool, pool), replace(LOGIN, lab_network=IPv4Network("10.0.0.0/24")))
+    return TestClient(app, base_url=f"http://localhost:8080{PREFIX}", client=(peer, 40000))
+
+
+def test_only_requests_without_a_token_get_pgbalancers_types() -> None:
+    client = without_token(FakePool())
+    assert client.post("/nodes/1/detach").json()["message"] == "detach: completed"
+    shown = client.get("/status").json()
+    assert (shown["status"], shown["nodes"], shown["healthy_nodes"]) == ("running", 3, 2)
+    (node,) = client.get("/nodes/1").json()["nodes"]
+    assert (node["host"], node["status"], node["weight"], node["replication_lag"]) == (
+        "10.0.0.1",
+        "down",
+        33,
+        0,
+    )
+    assert client.get("/processes").json() == [{"Database": "appdb", "PID": "7"}]
+
+    login = client.post("/auth/login", json={"username": LOGIN.user, "password": LOGIN.password})
+    client.headers["Authorization"] = f"Bearer {login.json()['token']}"
+    assert [node["weight"] for node in client.get("/status").json()["nodes"]] == [0.33] * 3
+
+
+def test_a_chunked_body_is_accepted_only_where_bctl_sends_one() -> None:
+    client = without_token(FakePool())
+    assert client.post("/watchdog/stop", content=iter([b""])).status_code == 200
+    assert client.post("/auth/login", content=iter([b"{}"])).status_code == 413
+
+
+@pytest.mark.parametrize(
+    ("peer", "headers"),
+    [
+        ("192.0.2.7", {}),
+        ("10.0.0.1", {"X-Forwarded-For": "192.0.2.7"}),
+        ("10.0.0.1", {"Host": "localhost.example.com:8080"}),
+        ("10.0.0.1", {"Host": "0.0.0.0:8080"}),
+        ("10.0.0.1", {"Origin": "null"}),
+        ("10.0.0.1", {"Referer": "http://localhost:3000/"}),
+        ("10.0.0.1", {"Sec-Fetch-Site": "same-origin"}),
+        ("10.0.0.1", {"User-Agent": "Mozilla/5.0"}),
+        ("10.0.0.1", {"Authorization": "Bearer x.y.z"}),
+    ],
+)
+def test_other_machines_web_pages_and_bad_tokens_are_never_admitted(
+    peer: str, headers: dict[str, str]
+) -> None:
+    pool = FakePool()
+    assert without_token(pool, peer).post("/nodes/1/detach", headers=headers).status_code == 401
+    assert pool.asked == []
 
 
 POOL = FakePool()

@@ -41,7 +41,9 @@ def config_coverage(spec: ClusterSpec) -> Coverage:
     if not settings.balancers(spec):
         return Coverage()
     gaps = {
-        f"pgpool.{name}": "this setting applies only to labs" for name in _COMMANDS if name in PGPOOL.of(spec)
+        f"pgpool.{name}": "this setting applies only to labs"
+        for name in (*_COMMANDS, settings.REST_AUTH)
+        if name in PGPOOL.of(spec)
     }
     only_numbers = all(node.tags.keys() <= {"node_id"} for node in spec.nodes)
     # pgpool.conf does not name the primary, so the roles count as exported only if the first node is the primary.

@@ -66,6 +66,9 @@ Its value is the length of a lease in seconds. The primary runs only while a maj
 keep renewing that lease, so an unreachable primary is fenced. See lease.py.
 """
 
+REST_AUTH: Final = "rest_auth"
+"""The name of another setting that Outlast implements. With ``local``, programs on this machine need no REST token."""
+
 HEARTBEATS: Final[Mapping[str, Mapping[str, str]]] = {
     "default": {"wd_heartbeat_keepalive": "2", "wd_heartbeat_deadtime": "30"},
     "fast": {"wd_heartbeat_keepalive": "1", "wd_heartbeat_deadtime": "4"},
@@ -107,9 +110,11 @@ def balancers(spec: ClusterSpec) -> tuple[ServiceSpec, ...]:
 
 
 def own_parameters(spec: ClusterSpec) -> dict[str, str]:
-    """Return the user's settings for pgpool.conf, without ``primary_lease`` and ``delegate_ip``."""
+    """Return the user's settings for pgpool.conf, without Outlast's own and ``delegate_ip``."""
     return {
-        name: text(value) for name, value in PGPOOL.of(spec).items() if name not in (LEASE, "delegate_ip")
+        name: text(value)
+        for name, value in PGPOOL.of(spec).items()
+        if name not in (LEASE, REST_AUTH, "delegate_ip")
     }
 
 

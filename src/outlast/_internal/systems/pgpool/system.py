@@ -92,6 +92,8 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
             own.pop("use_watchdog", None)
             for name, reason in refusals(own).items():
                 return f"pgpool.{name}: {reason}"
+        if PGPOOL.of(spec).get(settings.REST_AUTH, "token") not in ("token", "local"):
+            return f"pgpool.{settings.REST_AUTH} must be token or local"
         if spec.watchdog:
             return (
                 "watchdog=on applies only to Patroni; set watchdog=off, and use the pgpool-watchdog preset for "

@@ -20,6 +20,7 @@ import click
 
 import outlast
 from outlast._internal.base.config import ClusterSpec, read_stored_cluster
+from outlast._internal.base.config.cluster import NODES_MAX
 from outlast._internal.base.config.loader import load_clusters
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.frontends.cli.console import ERR
@@ -43,6 +44,7 @@ if TYPE_CHECKING:
 
 ACTIONS: Final = ("init", "status", "destroy", "add-replica", "remove-replica")
 REMEMBERED: Final = "pgbalancer-cluster.json"
+DEFAULT_CONFIG: Final = "pgbalancer_cluster.json"
 HEALTH_POLL_S: Final = 0.1
 HEALTH_CHECKS_MAX: Final = 300
 _ROLES: Final = {Role.PRIMARY: "PRIMARY", Role.STANDBY: "REPLICA", Role.READ_ONLY: "REPLICA"}
@@ -55,6 +57,8 @@ class ActionOptions:
     balancer: str | None
     port: int | None
     runtime: str | None
+    count: int = 1
+    rest_auth: str | None = None
 
 
 def main() -> None:
@@ -76,7 +80,9 @@ def spelled(arguments: Sequence[str]) -> list[str]:
 @click.argument("action", type=click.Choice(ACTIONS), metavar="ACTION")
 @click.argument("replica", required=False)
 @click.option(
-    "--config", metavar="FILE", help="JSON file that describes the cluster. Defaults to the file used last."
+    "--config",
+    metavar="FILE",
+    help=f"JSON file that describes the cluster. Defaults to the file used last, or else {DEFAULT_CONFIG}.",
 )
 @collect(
     ActionOptions,
@@ -87,6 +93,14 @@ def spelled(arguments: Sequence[str]) -> list[str]:
         "--port",
         type=click.IntRange(1, 65535),
         help="For add-replica: the port on which to publish the new replica.",
+    ),
+    click.option(
+        "--count", type=click.IntRange(min=1), default=1, help="For add-replica: how many replicas to add."
+    ),
+    click.option(
+        "--rest-auth",
+        type=click.Choice(("token", "local")),
+        help="For init: with local, programs on this machine, such as bctl, can use the REST API without a token.",
     ),
     click.option(
         "--runtime",
@@ -111,15 +125,17 @@ async def balancers(
 
     ACTION is one of init, status, destroy, add-replica [REPLICA] and remove-replica REPLICA.
     """
+    _check_options(action, replica, options)
     file = _config(config)
     described, specs = load_balancers(file), load_clusters(file)
     _remember(file)
     match action:
         case "init":
             await _require_destroyed(described, specs, file)
-            await _init(
-                described, load_clusters(file, [f"runtime={_runtime(options.runtime)}"]), verbose, as_json
-            )
+            overrides = [f"runtime={_runtime(options.runtime)}"]
+            if options.rest_auth:
+                overrides.append(f"pgpool.rest_auth={options.rest_auth}")
+            await _init(described, load_clusters(file, overrides), verbose, as_json)
         case "status":
             return await _status(described, specs, as_json)
         case "destroy":
@@ -128,13 +144,7 @@ async def balancers(
             spec = _which(described, specs, options.balancer)
             cluster = lookup.attach(spec.name)
             if action == "add-replica":
-                added = await operate.add_node(
-                    cluster, replica, _teller(verbose), port=options.port, neighbours=_neighbours(spec, specs)
-                )
-                if as_json:
-                    print_json({"lab": spec.name, "node": node_document(added)})
-                else:
-                    say(f"{added.name} is streaming at {added.address}, port {added.published_port}")
+                await _add_replicas(cluster, replica, options, _neighbours(spec, specs), verbose, as_json)
             elif replica is None:
                 raise ConfigError(
                     "remove-replica requires the name of a replica",
@@ -148,6 +158,41 @@ async def balancers(
                 else:
                     say(f"Removed: {replica}; remaining: {', '.join(map(str, left))}")
     return 0
+
+
+def _check_options(action: str, replica: str | None, options: ActionOptions) -> None:
+    """Raise ConfigError if ``--rest-auth`` or ``--count`` cannot take effect."""
+    if options.rest_auth and action != "init":
+        raise ConfigError("--rest-auth applies only to init")
+    if options.count > 1 and action != "add-replica":
+        raise ConfigError("--count applies only to add-replica")
+    if options.count > 1 and (replica or options.port):
+        raise ConfigError("several replicas cannot share a name or a port", hint="add them one at a time")
+
+
+async def _add_replicas(
+    cluster: Cluster,
+    name: str | None,
+    options: ActionOptions,
+    neighbours: Sequence[ClusterSpec],
+    verbose: bool,
+    as_json: bool,
+) -> None:
+    """Add replicas one after another. If one fails, the earlier ones stay."""
+    if len(cluster.spec.nodes) + options.count > NODES_MAX:
+        raise ConfigError(
+            f"a balancer can have at most {NODES_MAX} servers, and has {len(cluster.spec.nodes)}"
+        )
+    added: list[JSON] = []
+    for _ in range(options.count):
+        node = await operate.add_node(
+            cluster, name, _teller(verbose), port=options.port, neighbours=neighbours
+        )
+        added.append(node_document(node))
+        if not as_json:
+            say(f"{node.name} is streaming at {node.address}, port {node.published_port}")
+    if as_json:
+        print_json({"lab": cluster.spec.name, "node": added[0], "added": added})
 
 
 def _neighbours(spec: ClusterSpec, specs: Sequence[ClusterSpec]) -> list[ClusterSpec]:
@@ -342,12 +387,14 @@ def _teller(verbose: bool) -> Progress:
 
 
 def _config(given: str | None) -> str:
-    """Return the given configuration file, or else the one from the previous call. Raises ConfigError."""
+    """Return the given configuration file, the one from the previous call, or the default. Raises ConfigError."""
     if given is not None:
         return given
     try:
         return str(json.loads((state_folder() / REMEMBERED).read_text())["config"])
     except (OSError, ValueError, KeyError, TypeError):
+        if Path(DEFAULT_CONFIG).is_file():
+            return DEFAULT_CONFIG
         raise ConfigError(
             "no configuration file was specified, and none has been used before",
             hint="specify one with --config FILE",

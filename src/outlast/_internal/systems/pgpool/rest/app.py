@@ -8,8 +8,11 @@ from __future__ import annotations
 
 import hmac
 import time
+from collections.abc import Awaitable, Callable
 from dataclasses import asdict, dataclass, field
+from functools import wraps
 from http import HTTPStatus
+from ipaddress import IPv4Network
 from typing import Annotated, Any, Final
 
 import jwt
@@ -34,22 +37,29 @@ from outlast._internal.systems.pgpool.rest.bodies import (
     Watchdog,
     WatchdogMembers,
 )
+from outlast._internal.systems.pgpool.rest.without_token import pgbalancer_form, refusal
 
 PREFIX: Final = "/api/v1"
 ALGORITHM: Final = "HS256"
 TOKEN_S: Final = 3600
 BODY_BYTES_MAX: Final = 65536
 NODES_MAX: Final = 128
+_ANONYMOUS: Final = ""
 _BEARER: Final = HTTPBearer(auto_error=False, description="The token returned by POST auth/login.")
 
 
 @dataclass(frozen=True, slots=True)
 class Login:
-    """The credentials of the API's user, and the ``secret`` with which tokens are signed."""
+    """The credentials of the API's user, and the ``secret`` with which tokens are signed.
+
+    Attributes:
+        lab_network: The lab's network if programs on this machine need no token, and otherwise None.
+    """
 
     user: str
     password: str = field(repr=False)
     secret: str = field(repr=False)
+    lab_network: IPv4Network | None = None
 
 
 _ERRORS: Final = (
@@ -92,6 +102,8 @@ def make_app(balancer: Balancer, login: Login) -> FastAPI:
 
     @app.middleware("http")
     async def bounded(request: Request, call_next: Any) -> Any:
+        if request.scope["path"].startswith(f"{PREFIX}/watchdog/"):
+            return await call_next(request)  # bctl sends a chunked body here, which is never read
         length = request.headers.get("content-length", "0")
         if "transfer-encoding" in request.headers or not length.isdecimal() or int(length) > BODY_BYTES_MAX:
             return _error(
@@ -106,14 +118,20 @@ def make_app(balancer: Balancer, login: Login) -> FastAPI:
 def _signed_in(
     request: Request, given: Annotated[HTTPAuthorizationCredentials | None, Depends(_BEARER)]
 ) -> str:
-    """Return the user that a valid token names. Raises ApiError 401 if the token is missing or invalid."""
+    """Return the user that a valid token names, or ``_ANONYMOUS`` if none is needed. Raises ApiError 401."""
+    login: Login = request.app.state.login
     if given is None:
+        message = "missing token"
+        if login.lab_network is not None:
+            reason = refusal(request, login.lab_network)
+            if reason is None:
+                return _ANONYMOUS
+            message += f", and {reason}"
         raise ApiError(
             401,
-            "missing token",
+            message,
             f"get a token from POST {PREFIX}/auth/login and send it in the Authorization: Bearer header",
         )
-    login: Login = request.app.state.login
     try:
         claims = jwt.decode(
             given.credentials, login.secret, algorithms=[ALGORITHM], options={"require": ["exp", "sub"]}
@@ -171,8 +189,10 @@ async def status(_user: SignedIn, balancer: Asked) -> Status:
             nodes=[],
             processes=None,
             load_balance_mode=None,
+            version=balancer.version,
         )
     pids = {process.get("PID", str(at)) for at, process in enumerate(processes)}
+    serving = {process["PID"] for process in processes if process.get("Connected") == "1"}
     return Status(
         balancer=balancer.name,
         running=True,
@@ -180,6 +200,9 @@ async def status(_user: SignedIn, balancer: Asked) -> Status:
         nodes=[_node(backend) for backend in backends],
         processes=len(pids),
         load_balance_mode=settings.get("load_balance_mode"),
+        version=balancer.version,
+        uptime=await balancer.uptime_s(),
+        connections=len(serving),
     )
 
 
@@ -298,7 +321,20 @@ _ROUTES: Final = (
 
 def _add_routes(app: FastAPI) -> None:
     for method, path, handler in _ROUTES:
-        app.add_api_route(PREFIX + path, handler, methods=[method])
+        app.add_api_route(PREFIX + path, _in_clients_form(handler), methods=[method])
+
+
+def _in_clients_form(handler: Callable[..., Awaitable[Any]]) -> Callable[..., Awaitable[Any]]:
+    """Wrap a handler, so that a request without a token gets its response in pgBalancer's form."""
+
+    @wraps(handler)
+    async def respond(**arguments: Any) -> Any:
+        body = await handler(**arguments)
+        if arguments.get("_user") == _ANONYMOUS:
+            return JSONResponse(pgbalancer_form(body))
+        return body
+
+    return respond
 
 
 async def _done(

@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import Final, Protocol, TypeVar
@@ -16,6 +18,7 @@ from typing import Final, Protocol, TypeVar
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.errors import ClusterError, HostError
 from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
+from outlast._internal.lab.hosts.netns.lab_files import process_start_ticks
 from outlast._internal.systems.pgpool.pcp import NodeInfo, WatchdogInfo
 
 MOVE_TIMEOUT_S: Final = 60.0
@@ -157,8 +160,16 @@ class Supervisor(Protocol):
 class Balancer:
     """One Pgpool-II instance and its servers. Operations that change something run one at a time."""
 
-    def __init__(self, name: str, pcp: Administration, servers: Servers, process: Supervisor) -> None:
+    def __init__(
+        self,
+        name: str,
+        pcp: Administration,
+        servers: Servers,
+        process: Supervisor,
+        version: str | None = None,
+    ) -> None:
         self.name = name
+        self.version = version
         self._pcp = pcp
         self._servers = servers
         self._process = process
@@ -192,6 +203,15 @@ class Balancer:
         except (ClusterError, HostError):
             return False
         return True
+
+    async def uptime_s(self) -> int | None:
+        """Return the age of Pgpool-II's main process, or None if it has exited."""
+        pids = await self._call_pgpool(self._process.pids())
+        try:
+            started_ticks = process_start_ticks(pids[0])
+        except (IndexError, ProcessLookupError):
+            return None
+        return int(time.clock_gettime(time.CLOCK_BOOTTIME) - started_ticks / os.sysconf("SC_CLK_TCK"))
 
     async def settings(self) -> dict[str, str]:
         """Return Pgpool-II's current settings."""

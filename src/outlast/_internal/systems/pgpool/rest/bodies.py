@@ -1,10 +1,10 @@
-"""The request and response bodies of the REST API."""
+"""The request and response bodies of the REST API. The computed fields are those of pgBalancer's API."""
 
 from __future__ import annotations
 
 from typing import Literal
 
-from pydantic import BaseModel, ConfigDict, Field
+from pydantic import BaseModel, ConfigDict, Field, computed_field
 
 
 class _Strict(BaseModel):
@@ -31,6 +31,11 @@ class Token(BaseModel):
     token_type: Literal["bearer"] = "bearer"
     expires_in: int
 
+    @computed_field
+    def token(self) -> str:
+        """Repeat ``access_token``."""
+        return self.access_token
+
 
 class Error(BaseModel):
     """An error message, with an optional hint on how to fix the problem."""
@@ -56,6 +61,16 @@ class BackendNode(BaseModel):
     timeline: int | None
     lsn: str | None
 
+    @computed_field
+    def host(self) -> str:
+        """Repeat ``address``."""
+        return self.address
+
+    @computed_field
+    def replication_lag(self) -> int:
+        """Repeat ``lag_bytes``."""
+        return self.lag_bytes
+
 
 class Status(BaseModel):
     """The status of the balancer. ``primary`` is null unless exactly one node accepts writes."""
@@ -66,6 +81,19 @@ class Status(BaseModel):
     nodes: list[BackendNode]
     processes: int | None
     load_balance_mode: str | None
+    version: str | None = None
+    uptime: int | None = Field(default=None, description="The seconds since Pgpool-II started.")
+    connections: int | None = Field(default=None, description="The number of connected clients.")
+
+    @computed_field
+    def status(self) -> str:
+        """Return "running" or "stopped"."""
+        return "running" if self.running else "stopped"
+
+    @computed_field
+    def healthy_nodes(self) -> int:
+        """Count the nodes that are attached and running."""
+        return sum(node.attached and node.running for node in self.nodes)
 
 
 class Done(BaseModel):
@@ -77,6 +105,11 @@ class Done(BaseModel):
     took_s: float | None = None
     old_log: str | None = None
     node: BackendNode | None = None
+
+    @computed_field
+    def message(self) -> str:
+        """Describe the outcome."""
+        return f"{self.done}: completed" if self.changed else f"{self.done}: nothing to do"
 
 
 class Nodes(BaseModel):

@@ -12,6 +12,7 @@ import json
 import secrets
 import sys
 from collections.abc import Mapping
+from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Final
 
@@ -26,7 +27,9 @@ from outlast._internal.postgres.servers.seed import POSTGRES_UID
 from outlast._internal.systems.pgpool import agent_protocol, settings
 from outlast._internal.systems.pgpool.balancer import BalancerProcess
 from outlast._internal.systems.pgpool.pcp import Pcp
+from outlast._internal.systems.pgpool.releases import release_of
 from outlast._internal.systems.pgpool.rest.balancer import ServerState
+from outlast._internal.systems.pgpool.section import PGPOOL
 
 PROCESS: Final = "rest"
 LOG: Final = "log/rest.log"
@@ -51,7 +54,10 @@ async def write_config(host: Host, spec: ClusterSpec, password: str) -> None:
         "user": REST_USER,
         "password": password,
         "secret": secrets.token_urlsafe(48),
+        "version": ".".join(map(str, release_of(spec))),
     }
+    if PGPOOL.of(spec).get(settings.REST_AUTH) == "local":
+        document["lab_network"] = spec.subnet
     await host.put(CONFIG, json.dumps(document).encode())
 
 
@@ -99,8 +105,9 @@ async def _serve(folder: Path) -> None:
     config = json.loads((folder / CONFIG).read_text())
     host = host_here(folder, config["address"])
     process = BalancerProcess(host, config["program"])
-    balancer = Balancer(host.name, Pcp(host), AgentServers(folder), process)
-    app = make_app(balancer, Login(config["user"], config["password"], config["secret"]))
+    balancer = Balancer(host.name, Pcp(host), AgentServers(folder), process, config.get("version"))
+    lab_network = IPv4Network(config["lab_network"]) if "lab_network" in config else None
+    app = make_app(balancer, Login(config["user"], config["password"], config["secret"], lab_network))
     served = uvicorn.Config(
         app,
         host=config["address"],
@@ -109,6 +116,7 @@ async def _serve(folder: Path) -> None:
         log_level="warning",
         access_log=False,
         server_header=False,
+        proxy_headers=False,
         limit_concurrency=CLIENTS_MAX,
         timeout_keep_alive=IDLE_S,
     )
