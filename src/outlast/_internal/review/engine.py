@@ -37,6 +37,8 @@ _ROLLOUTS: Final = {
     "patroni watchdog": "Do not reload Patroni, because that can demote the primary. Restart it on the standbys, "
     "switch over, and restart it on the former primary.",
     "patroni": "Then reload Patroni, as with patronictl reload SCOPE.",
+    "pg_autoctl": "Then run pg_autoctl reload.",
+    "formation": "Make the change with pg_autoctl set.",
     "etcd": "Then restart the members, one at a time.",
     "vip-manager": "Then restart vip-manager.",
     "repmgr priority": _REGISTER,

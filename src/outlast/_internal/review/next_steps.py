@@ -26,7 +26,9 @@ from outlast._internal.review.unreviewable.steps import (
 from outlast._internal.translate.other_files import format_of
 
 _STEPS_MAX: Final = 3
-_PASS_THEM: Final = "pass all files of the cluster, including patroni.yml, repmgr.conf or pgpool.conf"
+_PASS_THEM: Final = (
+    "pass all files of the cluster, including patroni.yml, pg_autoctl.cfg, repmgr.conf or pgpool.conf"
+)
 _TOOL_SUFFIXES: Final = (".nix", ".pp", ".sls", ".tf")
 """The suffixes of Nix, Puppet, Salt and Terraform code. Such a file shows which tool renders a template."""
 _PARTS: Final = ("playbook", "tasks", "inventory", "variables", "template", "script", "dockerfile", "chart")
@@ -207,7 +209,8 @@ def _refusal(
     first = found[0]
     is_elsewhere = first.file is not None and first.file != Path(sources[0])
     return ConfigError(
-        "expected the files of Patroni, repmgr or Pgpool-II, or the manifests of a PostgreSQL operator, "
+        "expected the files of Patroni, pg_auto_failover, repmgr or Pgpool-II, "
+        "or the manifests of a PostgreSQL operator, "
         f"but found {first.summary}" + (f" ({first.file})" if is_elsewhere else ""),
         file=sources[0],
         hint=_steps(found, is_workable)

@@ -40,6 +40,7 @@ def known_to(test: Callable[[_Subject], object], subjects: Iterable[_Subject]) -
 
 
 each_server: Final = for_each(lambda deployment: deployment.parameter_sets)
+each_server_and_monitor: Final = for_each(lambda deployment: deployment.all_parameter_sets)
 each_node: Final = for_each(lambda deployment: deployment.nodes)
 each_patroni: Final = for_each(lambda deployment: deployment.patroni.nodes)
 each_dynamic: Final = for_each(lambda deployment: deployment.patroni.reviewed_dynamics)

@@ -56,7 +56,7 @@ def _settings_in(deployment: Deployment) -> Iterator[FileSettings]:
         yield from (node.local.settings, node.local.seed, node.postgresql)
     for dynamic in patroni.reviewed_dynamics:
         yield from (dynamic.stated, dynamic.settings)
-    yield from (server.settings for server in deployment.parameter_sets)
+    yield from (server.settings for server in deployment.all_parameter_sets)
     yield from (node.settings for node in deployment.repmgr_nodes)
     yield from (pgpool.settings for pgpool in deployment.pgpools)
     yield from (manager.settings for manager in deployment.vip_managers)

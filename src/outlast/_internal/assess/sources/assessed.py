@@ -31,6 +31,7 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.interrupts import interruptible
 from outlast._internal.base.lab_differences import MANAGER_STAYS_DOWN, LabDifference
 from outlast._internal.deployment.stack.clusters import UserCluster, UserClusters
+from outlast._internal.deployment.stack.facts import MANAGERS
 from outlast._internal.places.as_written.reading.arguments import is_cluster_file
 from outlast._internal.places.as_written.reading.reader import read_stack
 from outlast._internal.places.as_written.remedies.fixes import changes_of
@@ -123,7 +124,8 @@ def _translated(
         options = replace(options, cluster=chosen.scope or None)
     subject = subject_in_files(sources, options, format_)
     spec = subject.spec
-    managers = {member.file.kind for member in chosen.members} - {"pgpool"}  # Pgpool-II may only be a proxy
+    kinds = {member.file.kind for member in chosen.members} - {"pgpool"}  # Pgpool-II may only be a proxy
+    managers = {MANAGERS.get(kind, kind) for kind in kinds}
     is_overridden = options.system or any(
         parse_override(text).path == ("system",) for text in options.settings
     )

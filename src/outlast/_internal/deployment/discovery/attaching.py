@@ -155,6 +155,8 @@ def _can_use(cluster: LooseCluster, file: FoundFile) -> bool:
     """Return whether a file could belong to a cluster even though the file does not mention that cluster."""
     if file.kind == "patronictl":
         return cluster.members[0].file.kind == "patroni"
+    if file.kind == "formation":
+        return cluster.members[0].file.kind == "pg_autoctl"
     if not file.listed.root or file.problem:
         return True
     if file.kind in STORE_KINDS:

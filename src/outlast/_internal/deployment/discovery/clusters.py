@@ -25,7 +25,7 @@ from outlast._internal.deployment.discovery.files import (
     recognise_files,
 )
 from outlast._internal.deployment.discovery.fragments import find_fragmented
-from outlast._internal.deployment.discovery.grouping import group_members, is_among
+from outlast._internal.deployment.discovery.grouping import group_members, is_among, with_monitors
 from outlast._internal.deployment.discovery.kinds import MANAGER_KINDS, top_keys
 from outlast._internal.deployment.discovery.loose_cluster import LooseCluster, closest_clusters
 from outlast._internal.deployment.discovery.markers import with_markers
@@ -258,11 +258,14 @@ def _group(
 ) -> list[LooseCluster]:
     """Group the cluster managers' configuration files into clusters.
 
-    A Pgpool-II in front of nodes that Patroni or repmgr manages is only a proxy, so its file joins their cluster.
+    A Pgpool-II in front of nodes that have another manager is only a proxy, so its file joins their cluster.
     """
     members, backends = with_markers(list(_members(managers, projects)), usable), backend_hosts(usable)
-    nodes = [member for member in members if member.file.kind != "pgpool"]
-    clusters = [LooseCluster(group) for group in group_members(nodes, backends)]
+    nodes = [member for member in members if member.file.kind != "pgpool" and not member.is_monitor]
+    groups = with_monitors(
+        group_members(nodes, backends), [member for member in members if member.is_monitor]
+    )
+    clusters = list(map(LooseCluster, groups))
     alone = []
     for pooler in (member for member in members if member.file.kind == "pgpool"):
         behind = _behind_pgpool(pooler, clusters)

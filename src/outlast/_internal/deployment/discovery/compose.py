@@ -47,7 +47,7 @@ class ComposeService:
             an unset variable.
         inputs: The absolute paths of what the container mounts or copies, and of the files that define it, such as
             its ``env_file``. They may have wildcards.
-        managers: The Patroni, repmgr or Pgpool-II files that the container uses.
+        managers: The cluster managers' files that the container uses.
         runs_only_patroni: Whether the container's whole command is ``patroni FILE``.
         unread: Why the container does not read a file that it is given, by the file's absolute path.
         is_known_server: Whether it runs PostgreSQL from a stock image or a readable Dockerfile, so that its image

@@ -28,9 +28,12 @@ _TEMPLATE: Final = re.compile(r".*[.-](in|j2|jinja2?|tpl|tmpl|ctmpl|tftpl|templa
 _CONFIGURATION: Final = re.compile(r".*\.(ya?ml|conf|cfg|config|ini|env|json|hcl|service|properties)(\W.*)?")
 _PROGRAM: Final = re.compile(
     r"patroni|repmgr|pgpool|haproxy|pgbouncer|keepalived|vip.?manager|etcd|consul|zoo\.cfg|hba|postgresql|compose"
+    r"|pg_autoctl"
 )
 _MAIN_FILES: Final = {
     "patroni": r".*patroni[^/]*\.ya?ml|(.*/)?patroni/(conf\.d/)?[^/]*\.ya?ml",
+    "pg_autoctl": r".*pg_autoctl[^/]*\.cfg",
+    "formation": r"(.*/)?pg_autoctl-settings\.json",
     "repmgr": r".*repmgr[^/]*\.conf",
     "pgpool": r".*pgpool[^/]*\.conf",
     "haproxy": r".*haproxy[^/]*\.cfg|(.*/)?haproxy/conf\.d/[^/]*\.cfg",
@@ -75,7 +78,7 @@ _USUAL_DIRECTORIES: Final = _set_of(
     "databases node nodes host hosts server servers srv vm primary standby replica master slave backup witness",
     "arbiter site dc zone conf confs config configs configuration cfg settings env etc default d files common",
     "shared systemd system unit units service services sysctl script scripts bin sbin usr local var lib opt main",
-    "data setup provision",
+    "data pgdata setup provision autoctl",
 )
 """Generic words in directory names. A directory with such a name does not suggest a separate cluster."""
 

@@ -43,6 +43,24 @@ def group_members(members: Sequence[ClusterMember], backends: Collection[frozens
     return groups
 
 
+def with_monitors(groups: list[Group], monitors: Group) -> list[Group]:
+    """Add to each pg_auto_failover formation the nearest monitor that it names, or else one among its files.
+
+    A monitor can serve several formations. One that serves none becomes a group of its own.
+    """
+    named = frozenset().union(*map(_stores, groups))
+    for group in groups:
+        fitting = [monitor for monitor in monitors if monitor.hosts & _stores(group)]
+        if not fitting:
+            fitting = [
+                monitor for monitor in monitors if is_among(group, monitor) and not monitor.hosts & named
+            ]
+        if fitting and group[0].file.kind == "pg_autoctl":
+            depths = {monitor: shared_depth(monitor.directory, group[0].directory) for monitor in fitting}
+            group.append(max(fitting, key=depths.__getitem__))
+    return groups + [[monitor] for monitor in monitors if not any(monitor in group for group in groups)]
+
+
 def is_certain_group(group: Group) -> bool:
     """Return whether members are nodes of one cluster, and cannot be alternative files for the same node."""
     projects = {member.project for member in group}

@@ -12,18 +12,19 @@ from typing import Final
 from outlast._internal.base.config.formats.cache import parsed_once
 from outlast._internal.base.config.formats.templates import placeholder_in
 from outlast._internal.deployment.discovery.file_names import kind_by_name
+from outlast._internal.deployment.hosts import FORMATION_FILE
 
-MANAGER_KINDS: Final = ("patroni", "repmgr", "pgpool")
+MANAGER_KINDS: Final = ("patroni", "pg_autoctl", "repmgr", "pgpool")
 STORE_KINDS: Final = ("etcd", "consul", "zookeeper")
 PATRONI_FRAGMENT: Final = "patroni fragment"
 """Patroni can merge a directory's files into one configuration. Every such file except the first has this kind."""
 _YAML_KEYWORDS: Final = (
     "scope: restapi bootstrap: data_dir loop_wait retry_timeout synchronous_ failsafe_mode maximum_lag pause: "
-    "trigger-key -urls initial-cluster _join bootstrap_expect bind_addr services: PATRONI_"
+    "trigger-key -urls initial-cluster _join bootstrap_expect bind_addr services: PATRONI_ nodename"
 )
 _OTHER_KEYWORDS: Final = (
     "conninfo backend_ vrrp_ [pgbouncer] ETCD_ clientPort tickTime wal_ shared_ standby ExecStart net.ipv vm. kernel. "
-    "replication scram-sha httpchk pgsql default-server default_backend maxconn :5432 :6432"
+    "replication scram-sha httpchk pgsql default-server default_backend maxconn :5432 :6432 [pg_autoctl]"
 )
 _KEYWORDS: Final = {
     True: _YAML_KEYWORDS.encode().split(),
@@ -56,7 +57,7 @@ _ETCD_OPTION: Final = r"(initial.cluster|listen.(client|peer).urls|advertise.cli
 _CONSUL_OPTION: Final = r"(retry_join|start_join|bootstrap_expect|bind_addr)"
 _PROGRAM: Final = (
     r"(patroni(ctl)?|repmgrd?|pgpool(2|-II)?|haproxy|pgbouncer|keepalived|vip-manager|etcd|consul|zookeeper"
-    r"|zkServer\.sh|postgres(ql)?|postmaster|pg_ctl(cluster)?)"
+    r"|zkServer\.sh|postgres(ql)?|postmaster|pg_ctl(cluster)?|pg_autoctl)"
 )
 _LINE_PATTERNS: Final = {
     "keepalived": (r"vrrp_instance\s",),
@@ -64,6 +65,7 @@ _LINE_PATTERNS: Final = {
         r"\[pgbouncer\]",
         r"\[databases\]|(listen_|auth_|pool_mode|max_client_conn)\w*[ \t]*=|%include",
     ),
+    "pg_autoctl": (r"\[pg_autoctl\]", r"role[ \t]*="),
     "repmgr": (r"conninfo[ \t]*[=']", r"node_(id|name)\b"),
     "pgpool": (r"(backend_hostname\d+|backend_clustering_mode|num_init_children|sr_check_period)[ \t]*=",),
     "haproxy": (
@@ -111,7 +113,7 @@ def kind_of(path: str, code: str) -> str:
     """Return the format of a file, or "" for any other file.
 
     The format ``variables`` means a file of ``PATRONI_*`` variables. The format ``patronictl`` means the output of
-    ``patronictl show-config``.
+    ``patronictl show-config``, and ``formation`` that of ``pg_autoctl show settings --json``.
 
     Args:
         code: The file's text without comments.
@@ -157,6 +159,8 @@ def top_keys(code: str) -> set[str]:
 
 
 def _kind_by_keys(name: str, keys: set[str], code: str) -> str:
+    if name == FORMATION_FILE or keys == {"formation", "primary", "nodes"}:
+        return "formation"
     if any(map(_FOREIGN_KEY.fullmatch, keys)):
         return ""
     if "services" in keys and re.search(r"\b(image|build|extends)[\"']?:", code):

@@ -14,6 +14,7 @@ from outlast._internal.deployment.discovery.files import FoundFile
 from outlast._internal.deployment.formats.addresses import WILDCARDS, host_and_port, machine_of
 from outlast._internal.deployment.formats.conf import conf_values
 from outlast._internal.deployment.formats.patroni import DCS_SECTIONS, read_local_settings, variable_settings
+from outlast._internal.deployment.formats.pg_autoctl import read_autoctl_config
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.formats.values import connection_options, words_of
 from outlast._internal.deployment.releases import version_in
@@ -29,7 +30,7 @@ _STORE_SECTIONS: Final = {
 
 
 class ClusterKey(NamedTuple):
-    """Where Patroni keeps a cluster in its DCS. For another manager, all parts are empty."""
+    """Where Patroni keeps a cluster in its DCS. Of the other managers, only a named formation has a scope."""
 
     namespace: str = ""
     scope: str = ""
@@ -38,13 +39,13 @@ class ClusterKey(NamedTuple):
 
 @dataclass(eq=False, kw_only=True)
 class ClusterMember:
-    """A Patroni node, a repmgr node or a Pgpool-II instance.
+    """A node of Patroni, pg_auto_failover or repmgr, or a Pgpool-II instance.
 
     Attributes:
         name: The name or node ID, which must be unique in the cluster, or "".
         endpoint: The advertised address of the member's PostgreSQL server.
         hosts: The names and addresses of the member's host. For Pgpool-II, those of its backends.
-        stores: The hosts of the DCS, except for wildcard and loopback addresses.
+        stores: The hosts of the DCS or of the monitor, except for wildcard and loopback addresses.
         store_kind: The DCS program, such as ``etcd``, or "".
         store_section: The section of the file that configures the DCS, or "".
         version: The major version of PostgreSQL that occurs in ``bin_dir`` or ``data_dir``, or "".
@@ -55,6 +56,7 @@ class ClusterMember:
         variables: The container's environment variables whose values the project sets, except for secrets.
         is_partial: Whether the file neither names its node nor says how the node finds the others.
         marker: The placeholder that the file has instead of the node's address, or "".
+        is_monitor: Whether the member is pg_auto_failover's monitor.
     """
 
     file: FoundFile
@@ -74,6 +76,7 @@ class ClusterMember:
     variables: Mapping[str, FileSetting] = field(default_factory=dict)
     is_partial: bool = False
     marker: str = ""
+    is_monitor: bool = False
 
     @property
     def directory(self) -> tuple[str, ...]:
@@ -100,6 +103,8 @@ def read_member(file: FoundFile, variables: Mapping[str, str]) -> ClusterMember:
             return patroni_member(file, read_local_settings(sources, variable_settings(variables)).root.value)
         except ConfigError:
             return broken_member(file)
+    if file.kind == "pg_autoctl":
+        return _autoctl_member(file)
     settings = conf_values(file.path, [file.path], lambda _: file.text, file.kind)
     if file.kind == "pgpool":
         backends = [value for name, value in settings.items() if re.fullmatch(r"backend_hostname\d+", name)]
@@ -113,6 +118,22 @@ def read_member(file: FoundFile, variables: Mapping[str, str]) -> ClusterMember:
         hosts=remote_hosts([host]),
         port=port,
         is_partial=settings.keys().isdisjoint(("node_id", "node", "conninfo")),
+    )
+
+
+def _autoctl_member(file: FoundFile) -> ClusterMember:
+    settings = read_autoctl_config(file.source)
+    own, port = settings.below("pg_autoctl"), settings["postgresql.port"].number(5432)
+    host, formation = own["hostname"].text or own["nodename"].text, own["formation"].text
+    return ClusterMember(
+        file=file,
+        key=ClusterKey(scope="" if formation == "default" else formation),
+        name=own["name"].text or host,
+        endpoint=f"{host}:{port}",
+        hosts=remote_hosts([host]),
+        port=port,
+        stores=remote_hosts([connection_options(own["monitor"].text).get("host")]),
+        is_monitor=own["role"].text == "monitor",
     )
 
 

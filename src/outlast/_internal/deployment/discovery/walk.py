@@ -86,7 +86,7 @@ class FileListing:
 
 
 def list_files(arguments: Sequence[str]) -> FileListing:
-    """List the files, skipping a directory's vendored and hidden entries except password files. Raises ConfigError."""
+    """List the files, without vendored and hidden ones except passwords and pg_autoctl's. Raises ConfigError."""
     for argument in arguments:
         if not os.path.lexists(argument):
             raise ConfigError("there is no such file or directory", file=argument)
@@ -137,6 +137,9 @@ def _walk(listing: FileListing, root: str, root_parts: tuple[str, ...]) -> None:
             listing.host_directories.append(directory)
         for name, entry in entries.items():
             path = name if directory == "." else os.path.join(directory, name)
+            if name == ".config" and entry.is_dir(follow_symlinks=False) and _has_autoctl_files(path):
+                waiting.append((f"{path}/pg_autoctl", (*parts, name, "pg_autoctl"), is_on_host))
+                continue
             if name in _VENDORED or (name.startswith(".") and name not in _HIDDEN_CREDENTIALS):
                 if (
                     not is_on_host
@@ -152,6 +155,11 @@ def _walk(listing: FileListing, root: str, root_parts: tuple[str, ...]) -> None:
             elif "PG_VERSION" not in entries:
                 is_host = holds_hosts and (os.path.isdir(f"{path}/etc") or name in _hosts_words(directory))
                 waiting.append((path, (*parts, name), is_on_host or is_host))
+
+
+def _has_autoctl_files(config_home: str) -> bool:
+    directory = f"{config_home}/pg_autoctl"
+    return os.path.isdir(directory) and not Path(directory).is_symlink()
 
 
 def has_hosts(path: str) -> bool:

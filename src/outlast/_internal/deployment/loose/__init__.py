@@ -22,6 +22,7 @@ from outlast._internal.deployment.loose.addressed_project import require_same_se
 from outlast._internal.deployment.loose.containers import place_containers
 from outlast._internal.deployment.loose.files import LooseFile, gather
 from outlast._internal.deployment.loose.patroni import place_patroni
+from outlast._internal.deployment.loose.pg_auto_failover import place_formation
 from outlast._internal.deployment.loose.proxies import (
     backends,
     learn_addresses,
@@ -37,7 +38,12 @@ from outlast._internal.deployment.stack.version_listing import (
     read_versions,
 )
 
-_MANAGERS: Final = {"patroni": place_patroni, "repmgr": place_repmgr, "pgpool": place_backends}
+_MANAGERS: Final = {
+    "patroni": place_patroni,
+    "pg_autoctl": place_formation,
+    "repmgr": place_repmgr,
+    "pgpool": place_backends,
+}
 
 
 def place_cluster(cluster: LooseCluster, origin: str, *, for_review: bool = False) -> Stack:

@@ -22,6 +22,7 @@ from outlast._internal.deployment.formats.yaml import read_yaml
 from outlast._internal.deployment.hosts import HostFile, PlacementLimitError, Stack, StackHost
 from outlast._internal.deployment.model.conf_files import settings_from
 from outlast._internal.deployment.model.patroni_local import PatroniLocalConfig
+from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
 from outlast._internal.deployment.model.pgpool import PgpoolInstance
 from outlast._internal.deployment.model.repmgr import RepmgrNode
 from outlast._internal.deployment.services import HostService, services_of
@@ -107,8 +108,15 @@ class LooseFile:
     @cached_property
     def settings(self) -> dict[str, str]:
         """The file's ``name = value`` settings."""
-        host = StackHost("", [], files={"/f": self.file})
-        return HostService(host, Unit(""), self.kind, [], "/f").settings()
+        return self._without_host().settings()
+
+    @cached_property
+    def autoctl(self) -> AutoctlNode:
+        """The node that a pg_autoctl.cfg describes."""
+        return AutoctlNode.of(self._without_host())
+
+    def _without_host(self) -> HostService:
+        return HostService(StackHost("", [], files={"/f": self.file}), Unit(""), self.kind, [], "/f")
 
     @cached_property
     def repmgr(self) -> RepmgrNode:

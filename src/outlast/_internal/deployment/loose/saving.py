@@ -12,7 +12,7 @@ from typing import Final
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.private_files import write_private
-from outlast._internal.deployment.hosts import LIVE_SETTINGS, VERSIONS_FILE, HostFile, Stack
+from outlast._internal.deployment.hosts import FORMATION_FILE, LIVE_SETTINGS, VERSIONS_FILE, HostFile, Stack
 from outlast._internal.deployment.stack.directory import read_file
 
 DIFFERENCES: Final = "differences.jsonl"
@@ -38,6 +38,8 @@ def save(stack: Stack, directory: str) -> None:
     )
     if stack.live_settings:
         files[LIVE_SETTINGS] = stack.live_settings
+    if stack.formation_file:
+        files[FORMATION_FILE] = stack.formation_file
     if stack.versions_file:
         files[VERSIONS_FILE] = stack.versions_file
     try:

@@ -162,9 +162,14 @@ class Deployment:
     @cached_property
     def program_files(self) -> list[ProgramFile]:
         """The user's files that a program reads, once for each host."""
-        servers = [*self.servers_with_monitor.values(), *(node.files for node in self.patroni.nodes)]
+        servers = [
+            *self.plain_servers.values(),
+            *self.monitor_servers,
+            *(node.files for node in self.patroni.nodes),
+        ]
         parameters = [server.parameters for server in servers]
         lines = [line for settings in parameters for line in (settings.root, *settings.entries.values())]
+        lines += [line for server in self.monitor_servers for line in server.hba]
         return program_files(self.services, [*lines, *(line for node in self.nodes for line in node.hba)])
 
     @cached_property
@@ -229,11 +234,9 @@ class Deployment:
         return kept | {service.host.name: plain_server_files(service) for service in servers}
 
     @property
-    def servers_with_monitor(self) -> dict[str, ServerFiles]:
-        """``plain_servers``, and pg_auto_failover's monitor if it has a host to itself."""
-        return (
-            {self.monitor.settings.host: self.monitor.server} if self.monitor else {}
-        ) | self.plain_servers
+    def monitor_servers(self) -> list[ServerFiles]:
+        """The files of the PostgreSQL of pg_auto_failover's monitor."""
+        return [node.server for node in self.autoctl_nodes if node.is_monitor]
 
     @cached_property
     def patroni(self) -> PatroniDeployment:
@@ -372,6 +375,12 @@ class Deployment:
             stated = live.settings.below("postgresql.parameters")
             loose.append(ServerParameters(stated, has_patroni=True, manager_sets_sync=live.is_synchronous))
         return [*map(ServerParameters.of, self.nodes), *loose]
+
+    @property
+    def all_parameter_sets(self) -> list[ServerParameters]:
+        """``parameter_sets``, and those of a monitor, which does not replicate."""
+        monitors = (ServerParameters(server.parameters, server.version) for server in self.monitor_servers)
+        return [*self.parameter_sets, *monitors]
 
     @cached_property
     def node_count(self) -> int:

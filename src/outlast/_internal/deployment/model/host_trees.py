@@ -13,11 +13,11 @@ from outlast._internal.deployment.formats.units import BY_HAND, listed_units
 from outlast._internal.deployment.hosts import FIRST_BOOT, StackHost
 from outlast._internal.deployment.model.copies import ComparableFile, ComparableSetting
 from outlast._internal.deployment.model.deployment import Deployment
-from outlast._internal.deployment.services import HostService, services_of, usual_config
+from outlast._internal.deployment.services import SERVERS, HostService, services_of, usual_config
 
 _NOT_COMPARED: Final = re.compile(
     r"/systemd/|^/etc/outlast/|^/dev/|/\.?ssh/|\.(crt|pem|key|signal|bak|backup|old|orig)$"
-    r"|/(myid|pgpool_node_id|hostname|machine-id|recovery\.(conf|done))$"
+    r"|/(myid|pgpool_node_id|hostname|machine-id|recovery\.(conf|done)|postgresql-auto-failover.*)$"
 )
 """Matches units, which are compared by their directives, and files that state a host's identity or current role."""
 _REMARKS: Final = ("Description", "Documentation")
@@ -33,16 +33,20 @@ def comparable_trees(
     """
     hosts = deployment.stack.hosts
     skipped = {path for host in hosts for path, file in host.files.items() if file.origin in parsed}
+    monitor = None
+    if node := deployment.monitor:  # It is not meant to resemble the data nodes.
+        monitor = node.service
+        skipped |= {monitor.config, *monitor.host.matching(f"{node.pgdata}/*")}
     files = {host.name: _files_by_program(host, deployment, {FIRST_BOOT, *skipped}) for host in hosts}
     for program in sorted({service.program for service in deployment.services} - {""}):
-        services = {
-            service.host.name: service for service in deployment.running(program) if service.host.name
-        }
+        running = [service for service in deployment.running(program) if service.host.name]
+        services = {service.host.name: service for service in running}
         configured = [host for host in hosts if host.name in services or usual_config(host, program)]
         yield program, {host.name: _start(host, program, services.get(host.name)) for host in configured}
+        services = {service.host.name: service for service in running if service is not monitor}
         yield program, {name: _directives(service) for name, service in services.items()}
         yield program, {name: files[name][program] for name in services}
-    nodes = [service.host.name for service in deployment.running("patroni", "postgres")]
+    nodes = [service.host.name for service in deployment.running(*SERVERS) if service is not monitor]
     yield "", {name: files[name][""] for name in nodes if name}
 
 

@@ -5,12 +5,13 @@ Sources: pg_auto_failover's keeper_config.c, monitor_config.c and node_active_pr
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final, Literal
 
-from outlast._internal.deployment.formats.conf import with_assignment
+from outlast._internal.deployment.formats.conf import AUTO_CONF, with_assignment
 from outlast._internal.deployment.formats.conf_units import as_number
 from outlast._internal.deployment.formats.formation import (
     PRIORITY,
@@ -36,6 +37,8 @@ from outlast._internal.deployment.services import HostService
 
 GENERATED_FILES: Final = ("postgresql-auto-failover.conf", "postgresql-auto-failover-standby.conf")
 """The files that pg_autoctl overwrites. postgresql.conf includes them first, so its own lines override theirs."""
+_SET_BY_STATE: Final = ("synchronous_standby_names", "default_transaction_read_only")
+"""What pg_autoctl sets with ALTER SYSTEM as a node changes its state. These are not the user's settings."""
 _TRANSITIONS_S: Final = 5
 """How long the states of a failover take. Each needs a report, and keepers report once a second."""
 
@@ -97,14 +100,40 @@ class AutoctlNode:
 
     @cached_property
     def server(self) -> ServerFiles:
-        """The files of the node's PostgreSQL."""
-        return data_directory_files(self.service.host, self.pgdata, self["postgresql.pg_ctl"].text)
+        """The files of the node's PostgreSQL. If ``GENERATED_FILES`` are missing, their main values are filled in."""
+        server = data_directory_files(self.service.host, self.pgdata, self["postgresql.pg_ctl"].text)
+        for name in _SET_BY_STATE:
+            if server.parameters[name].file.endswith(AUTO_CONF):
+                del server.parameters.entries[name]
+        generated = {
+            "listen_addresses": self["postgresql.listen_addresses"].text or "*",
+            "ssl": "on" if self["ssl.active"].is_on else "off",
+        }
+        if not self.is_monitor:
+            generated |= {"wal_log_hints": "on", "wal_sender_timeout": "30s"}
+        for name, value in generated.items():
+            server.parameters.entries.setdefault(name, FileSetting("postgresql", "", None, (name,), value))
+        return server
+
+    def errors(self) -> Iterator[tuple[FileSetting, str]]:
+        """Yield each setting for which pg_autoctl refuses the file, with the reason."""
+        if self["pg_autoctl.role"].text not in ("keeper", "monitor"):
+            yield self["pg_autoctl.role"], "role must be keeper or monitor"
+        if not self.pgdata:
+            yield self["postgresql.pgdata"], "the section [postgresql] has no pgdata"
+        for key in ("postgresql.port", "ssl.active", *(f"timeout.{name}" for name in KEEPER_DEFAULTS)):
+            if self[key] and not re.fullmatch(r"[-+]?[0-9]{1,10}", self[key].text):
+                yield self[key], f"{key} must be an integer, without a unit, quotes or a comment"
 
     @property
     def own_parameters(self) -> FileSettings:
         """The parameters outside ``GENERATED_FILES``. An edit of any other parameter goes to postgresql.conf."""
         parameters = self.server.parameters
-        own = {name: at for name, at in parameters.entries.items() if not at.file.endswith(GENERATED_FILES)}
+        own = {
+            name: at
+            for name, at in parameters.entries.items()
+            if at.file and not at.file.endswith(GENERATED_FILES)
+        }
         return replace(parameters, entries=own)
 
     def timeout_edit(self, key: str, value: object) -> tuple[str, Edit]:
@@ -141,16 +170,20 @@ class AutoctlNode:
 
     def database_node(self, formation: FormationSettings, addresses: AddressBook) -> DatabaseNode:
         """Return the model of a data node's PostgreSQL server."""
+        # Unless it was told to skip that, pg_autoctl adds the pg_hba.conf lines that its nodes need.
+        logins = {}
+        if self["postgresql.auth_method"].text == "skip":
+            logins["replication"] = ("replication", "pgautofailover_replicator")
         return DatabaseNode(
             name=self.name,
             host=addresses.machine(self.hostname),
             port=self.port,
             parameters=self.server.parameters,
             hba=self.server.hba,
-            logins={},  # pg_autoctl adds the pg_hba.conf lines that its nodes need
+            logins=logins,
             manager="pg_auto_failover",
             version=self.server.version,
-            manager_sets_sync=True,
+            manager_sets_sync=formation.sync_under(self.name) != "off",
             may_lead=formation.priority(self.name) > 0,
         )
 
@@ -177,6 +210,11 @@ class FormationSettings:
     def at(self, setting: str, owner: str) -> FileSetting:
         """Return where a setting of a node or of the formation is stated. The file is "" if it is not."""
         return self.stated.get((setting, owner), FileSetting("formation", ""))
+
+    @property
+    def listed_nodes(self) -> dict[str, FileSetting]:
+        """The nodes that the user's file lists, each with its priority."""
+        return {name: at for (setting, name), at in self.stated.items() if setting == PRIORITY}
 
     def priority(self, node: str) -> int:
         """Return a node's candidate priority. A node with priority 0 is never promoted."""

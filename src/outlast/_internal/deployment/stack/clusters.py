@@ -90,6 +90,8 @@ class UserCluster:
         for file in self.added:
             if file.kind == "patronictl":
                 stack.live_settings = read_file(stack, Path(file.path), Path("/"))
+            elif file.kind == "formation" and not file.listed.root:
+                stack.formation_file = read_file(stack, Path(file.path), Path("/"))
             else:
                 stack.differ(file.path, "this file is in no host's directory", "the lab leaves it out")
         return stack
@@ -212,7 +214,7 @@ class UserClusters:
         clusters = self.whole if name is None else self.require(name)
         if not clusters:
             raise ConfigError(
-                "there is no configuration of Patroni, repmgr or Pgpool-II to run",
+                "there is no configuration of Patroni, pg_auto_failover, repmgr or Pgpool-II to run",
                 file=self.arguments[0],
                 hint=TRANSLATE,
             )
@@ -350,7 +352,7 @@ def _clusters_on(directory: str) -> list[UserCluster]:
 
 
 def holds_own_files(paths: Sequence[str]) -> bool:
-    """Return whether `paths` include a directory of hosts, or a cluster of Patroni, repmgr or Pgpool-II."""
+    """Return whether `paths` include a directory of hosts, or a cluster manager's files."""
     try:
         return bool(find_clusters(paths).clusters)
     except ConfigError:

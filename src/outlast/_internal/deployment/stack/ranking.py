@@ -17,7 +17,7 @@ Rank = tuple[bool, bool, bool, bool]
 
 
 def rank_of_files(members: Group, loose: LooseCluster | None) -> Rank:
-    """Return the rank of a cluster of Patroni, repmgr or Pgpool-II."""
+    """Return the rank of a cluster that its manager's files describe."""
     has_backends = any(member.file.kind == "pgpool" and len(member.hosts) > 1 for member in members)
     is_trial = all(is_for_trying_out(member.file.listed.parts) for member in members)
     has_proxy = loose is None or any(map(loose.has, ("haproxy", "pgpool", "keepalived", "vip-manager")))

@@ -9,7 +9,7 @@ from typing import Final
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.discovery.files import FoundFile
-from outlast._internal.deployment.discovery.grouping import Group, group_members
+from outlast._internal.deployment.discovery.grouping import Group, group_members, with_monitors
 from outlast._internal.deployment.discovery.members import (
     ClusterMember,
     broken_member,
@@ -27,17 +27,20 @@ from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
 from outlast._internal.deployment.model.patroni import local_config
 from outlast._internal.deployment.services import HostService, configured_services, running, with_units
 
-_MANAGERS: Final = ("patroni", "repmgrd")
+_MANAGERS: Final = ("patroni", "pg_autoctl", "repmgrd")
 _PROXIES: Final = ("haproxy", "pgbouncer", "pgpool")
 
 
 def groups_on(stack: Stack) -> list[Group]:
     """Return the members of each cluster, the largest cluster first."""
     complete = with_units(stack)
-    services = running(complete, "patroni") or running(complete, "repmgrd")
+    services = running(complete, "patroni") or running(complete, "pg_autoctl") or running(complete, "repmgrd")
     members = [_member(stack, service) for service in services if service.host.origin_of(service.config)]
     backends = backend_hosts(map(_file_of, running(complete, "haproxy")))
-    return sorted(group_members(members, backends), key=len, reverse=True)
+    groups = group_members([member for member in members if not member.is_monitor], backends)
+    return sorted(
+        with_monitors(groups, [member for member in members if member.is_monitor]), key=len, reverse=True
+    )
 
 
 def _file_of(service: HostService) -> FoundFile:

@@ -19,6 +19,7 @@ from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.operators.cluster import OperatedCluster
 from outlast._internal.deployment.operators.finding import OperatorManifests
+from outlast._internal.deployment.services import SERVERS
 from outlast._internal.deployment.stack.clusters import (
     UserCluster,
     UserClusters,
@@ -264,11 +265,7 @@ def _outage_limit_s(deployment: Deployment) -> float | None:
 
     Return None if the files are unreadable or invalid, or if no host runs a database.
     """
-    if (
-        not deployment.stack.hosts
-        or deployment.stack.unreadable
-        or not deployment.running("patroni", "postgres")
-    ):
+    if not deployment.stack.hosts or deployment.stack.unreadable or not deployment.running(*SERVERS):
         return None
     try:
         return sum(seconds for _, seconds in delays(deployment.stack))

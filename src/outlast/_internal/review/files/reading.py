@@ -109,7 +109,7 @@ def _is_variant(compose: LooseFile, cluster: LooseCluster) -> bool:
 def _program_of(stack: Stack, loose: LooseFile) -> str:
     """Return the program whose review rules apply to a file that is on no host, or "".
 
-    A hosts file and the output of ``patronictl show-config`` apply to the whole cluster. For these files, this function
+    A hosts file and a manager's stored settings apply to the whole cluster. For these files, this function
     stores the content in `stack` and returns "".
     """
     kind = loose.kind
@@ -117,6 +117,8 @@ def _program_of(stack: Stack, loose: LooseFile) -> str:
         stack.stated_names |= addresses_by_name(loose.file.text)
     elif kind == "patronictl":
         stack.live_settings = stack.live_settings or loose.file
+    elif kind == "formation":
+        stack.formation_file = stack.formation_file or loose.file
     elif kind == PATRONI_FRAGMENT:  # a fragment is reviewed with the first file of its directory
         return ""
     elif kind in ("unit", "compose"):

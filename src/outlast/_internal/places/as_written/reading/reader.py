@@ -21,6 +21,7 @@ from outlast._internal.deployment.services import SERVERS, running, supply_packa
 from outlast._internal.deployment.stack import facts
 from outlast._internal.deployment.stack.clusters import find_clusters
 from outlast._internal.deployment.stack.first_boot import supply_first_boots
+from outlast._internal.deployment.stack.formation_checks import require_whole_formation
 from outlast._internal.deployment.stack.patches import patched
 from outlast._internal.deployment.stack.used_files import mark_unread_files
 from outlast._internal.places.as_written.differences.etcd_members import start_as_new
@@ -121,6 +122,7 @@ def read_stack(
             file=stack.origin,
             hint="add a line such as 'enable patroni.service' to HOST/etc/systemd/system-preset/50-stack.preset",
         )
+    require_whole_formation(stack)
     supply_first_boots(stack)
     complete_formation(stack)
     if not running(stack, "patroni") and (live := stack.live_settings):

@@ -7,14 +7,20 @@ from typing import Final
 
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
-from outlast._internal.deployment.services import SERVER_OWNERS, running
+from outlast._internal.deployment.model.servers import ServerFiles
+from outlast._internal.deployment.services import SERVER_OWNERS
 from outlast._internal.places.as_written.software.upgrade import upgrade_steps
 from outlast._internal.places.as_written.steps import programs, servers
 from outlast._internal.places.as_written.steps.drop_ins import drop_in_steps
 from outlast._internal.places.as_written.steps.file_edits import FileEdit, edits_of, script_steps
 from outlast._internal.places.as_written.steps.owners import is_server_file, owner_of
-from outlast._internal.places.as_written.steps.patroni import PatroniRollout, changed_keys
-from outlast._internal.places.as_written.steps.pg_auto_failover import formation_steps, keeper_steps
+from outlast._internal.places.as_written.steps.patroni import PatroniRollout
+from outlast._internal.places.as_written.steps.pg_auto_failover import (
+    formation_steps,
+    keeper_steps,
+    monitor_edits,
+    monitor_steps,
+)
 
 _INTRODUCTION: Final = (
     "The diff is of a copy of your files. The next steps make the same change on your hosts. Run them in order, "
@@ -29,9 +35,10 @@ def steps_on_hosts(before: Stack, after: Stack, diffs: Mapping[str, str]) -> lis
     changed file, keyed by the path of the file's copy on this machine.
     """
     edits = edits_of(before, diffs)
-    of_servers = [edit for edit in edits if is_server_file(edit)]
+    of_monitor = monitor_edits(before, edits)
+    of_servers = [edit for edit in edits if is_server_file(edit) and edit not in of_monitor]
     of_patroni = [edit for edit in edits if (owner := owner_of(edit)) and owner.program == "patroni"]
-    others = [edit for edit in edits if edit not in of_servers and not _is_manager_config(edit)]
+    others = [edit for edit in edits if edit not in of_servers + of_monitor and not _is_manager_config(edit)]
     patroni = PatroniRollout(before, after, of_patroni, of_servers)
     parameters = patroni.parameters() | _server_parameters(before, after)
     queried = [*(edit.host.name for edit in of_servers), *(host for host, own in parameters.items() if own)]
@@ -41,14 +48,15 @@ def steps_on_hosts(before: Stack, after: Stack, diffs: Mapping[str, str]) -> lis
         *script_steps(edits),
         *servers.function_steps(before, queried),
         *patroni.preparation(),
-        *early_keepers,
         *servers.edit_steps(before, of_servers),
-        *late_keepers,
-        *formation_steps(before, after),
         *programs.edit_steps(before, others),
         *drop_in_steps(after, diffs),
         *patroni.changes(),
         *servers.parameter_steps(parameters),
+        *formation_steps(before, after),
+        *early_keepers,
+        *monitor_steps(before, after, of_monitor),
+        *late_keepers,
         *upgrade_steps(before, after),
     ]
 
@@ -60,14 +68,7 @@ def _is_manager_config(edit: FileEdit) -> bool:
 
 def _server_parameters(before: Stack, after: Stack) -> dict[str, dict[str, object]]:
     """Return the parameters that change on the servers that Patroni does not manage, by host."""
-    old, changed = _parameters_by_host(before), {}
-    for host, new in _parameters_by_host(after).items():
-        changed[host] = {name: value for name, value in new.items() if old.get(host, {}).get(name) != value}
-    return changed
-
-
-def _parameters_by_host(stack: Stack) -> dict[str, dict[str, object]]:
+    old, new = Deployment.of(before).plain_servers, Deployment.of(after).plain_servers
     return {
-        host: {name: at.value for name, at in server.parameters.entries.items()}
-        for host, server in Deployment.of(stack).servers_with_monitor.items()
+        host: servers.changed_values(old.get(host, ServerFiles()), server) for host, server in new.items()
     }

@@ -1,4 +1,4 @@
-"""Generates the shell commands ("steps") that change a running pg_auto_failover cluster's keepers and formation."""
+"""Generates the shell commands ("steps") that change a running pg_auto_failover cluster."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from typing import Final
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
+from outlast._internal.places.as_written.steps import servers
 from outlast._internal.places.as_written.steps.file_edits import FileEdit, edit_command
 from outlast._internal.places.as_written.steps.shell import WAIT_S, host_steps
 
@@ -34,6 +35,29 @@ def keeper_steps(before: Stack, after: Stack, edits: Sequence[FileEdit]) -> tupl
                 commands[edit.host.name] = [*edit_command(edit, check), _reload(node)]
     text = "Edit pg_autoctl.cfg, and reload pg_autoctl."
     return host_steps(text, early, is_tested=True), host_steps(text, late, is_tested=True)
+
+
+def monitor_edits(stack: Stack, edits: Sequence[FileEdit]) -> list[FileEdit]:
+    """Return the edits of the monitor's PostgreSQL files. A data node may share its host."""
+    files = set()
+    for server in Deployment.of(stack).monitor_servers:
+        files |= {
+            at.file for at in (server.parameters.root, *server.parameters.entries.values(), *server.hba)
+        }
+    return [edit for edit in edits if edit.host.origin_of(edit.stack_path) in files]
+
+
+def monitor_steps(before: Stack, after: Stack, edits: Sequence[FileEdit]) -> list[str]:
+    """Return the steps that make the ``monitor_edits``, and check that they are in effect."""
+    old, new = Deployment.of(before).monitor, Deployment.of(after).monitor
+    if not (edits and old and new):
+        return []
+    host = old.settings.host
+    return [
+        *servers.function_steps(before, [host], old),
+        *servers.edit_steps(before, edits),
+        *servers.parameter_steps({host: servers.changed_values(old.server, new.server)}),
+    ]
 
 
 def formation_steps(before: Stack, after: Stack) -> list[str]:

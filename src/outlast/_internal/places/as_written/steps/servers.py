@@ -10,6 +10,7 @@ from typing import Final
 from outlast._internal.deployment.hosts import Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
+from outlast._internal.deployment.model.servers import ServerFiles
 from outlast._internal.deployment.services import running, services_of
 from outlast._internal.deployment.stack.facts import host_facts, is_on, logins
 from outlast._internal.places.as_written.steps.file_edits import FileEdit, edit_command
@@ -38,11 +39,20 @@ SQL
 }"""
 
 
-def function_steps(stack: Stack, hosts: Sequence[str]) -> list[str]:
-    """Return the steps that install the shell functions for querying PostgreSQL, and test the login."""
+def changed_values(old: ServerFiles, new: ServerFiles) -> dict[str, object]:
+    """Return the parameters of a server that get a new value."""
+    return {
+        name: at.value
+        for name, at in new.parameters.entries.items()
+        if at.value != old.parameters[name].value
+    }
+
+
+def function_steps(stack: Stack, hosts: Sequence[str], monitor: AutoctlNode | None = None) -> list[str]:
+    """Return the steps that install the shell functions for querying PostgreSQL or ``monitor``, and test the login."""
     commands = {
         host.name: [
-            *saved(_FUNCTIONS_FILE, f"{WAIT_FOR}\n{_sql(stack, host)}\n{_CHECKS}"),
+            *saved(_FUNCTIONS_FILE, f"{WAIT_FOR}\n{_sql(stack, host, monitor)}\n{_CHECKS}"),
             _LOAD,
             "is_true true",
         ]
@@ -53,14 +63,16 @@ def function_steps(stack: Stack, hosts: Sequence[str]) -> list[str]:
     return host_steps(text, commands, is_tested=True)
 
 
-def _sql(stack: Stack, host: StackHost) -> str:
+def _sql(stack: Stack, host: StackHost, monitor: AutoctlNode | None) -> str:
+    port = host_facts(host)["port"]
+    keepers = {node.settings.host: node for node in Deployment.of(stack).keepers}
     services = {service.program: service for service in services_of(host)}
     if service := services.get("patroni"):
         cluster = Deployment.of(stack).patroni
         sockets = cluster.parameters_on(service)["unix_socket_directories"].text
         directory = cluster.members[host.name].postgresql(cluster.dynamic)["bin_dir"].text
-    elif service := services.get("pg_autoctl"):
-        node = AutoctlNode.of(service)
+    elif node := monitor or keepers.get(host.name):
+        service, port = node.service, node.port
         sockets = node.server.parameters["unix_socket_directories"].text
         directory = posixpath.dirname(node["postgresql.pg_ctl"].text)
     else:
@@ -72,7 +84,7 @@ def _sql(stack: Stack, host: StackHost) -> str:
         f"{directory.rstrip('/')}/psql" if directory else "psql",
         "-XAtw",
         *(["-h", host_facts(host)["data"] if socket == "." else socket] if socket else []),
-        *("-p", str(host_facts(host)["port"]), "-U", logins(stack)["superuser"][0], "-d", "postgres"),
+        *("-p", str(port), "-U", logins(stack)["superuser"][0], "-d", "postgres"),
     ]
     return f'sql() {{ (cd /; timeout 30 {shlex.join(words)} -v ON_ERROR_STOP=1 "$@"); }}'
 

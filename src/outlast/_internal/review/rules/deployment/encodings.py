@@ -62,6 +62,9 @@ _READERS: Final = {
     ),
     "script": _FileReader("The kernel", _WIDE | _BOM | _CR | {EncodingFlaw.CRLF}),
     "vip-manager": _FileReader("vip-manager", _GO_YAML, is_confirmed=False),
+    "pg_autoctl": _FileReader(
+        "pg_autoctl", _WIDE | _CR | {EncodingFlaw.BOM_BEFORE_SETTING}, is_confirmed=False
+    ),
     "consul": _FileReader("Consul", _WIDE, is_confirmed=False),
     "zookeeper": _FileReader("ZooKeeper", _WIDE | {EncodingFlaw.BOM_BEFORE_SETTING}, is_confirmed=False),
 }

@@ -14,6 +14,7 @@ from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.formats.yaml import is_malformed
 from outlast._internal.deployment.hosts import PlacementLimitError
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.stack.facts import MANAGERS
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import SYNTAX
 
@@ -134,11 +135,12 @@ NO_MANAGER: Final = ReviewRule(
     name="no-manager",
     title="No file configures a failover",
     severity="warning",
-    summary="Failover was not reviewed, because no host runs a readable file of Patroni, repmgr or Pgpool-II",
-    consequence="The review says nothing about another manager, such as pg_auto_failover.",
+    summary="Failover was not reviewed, because no host runs a readable file of Patroni, pg_auto_failover, "
+    "repmgr or Pgpool-II",
+    consequence="The review says nothing about another manager, such as Pacemaker.",
     correction="Pass the missing files, or test the cluster with drills.",
     rollout="",
-    source="Outlast reviews the files of these three managers",
+    source="Outlast reviews the files of these four managers",
     example=RuleExample(
         cluster="pgpool",
         files="pgpool.conf",
@@ -150,9 +152,9 @@ NO_MANAGER: Final = ReviewRule(
 
 @NO_MANAGER
 def check_manager(deployment: Deployment) -> Iterator[Problem]:
-    """Report that no host has a configuration of Patroni, repmgr or Pgpool-II.
+    """Report that no host has a configuration of a known cluster manager.
 
     Without this report, the user could mistake a review that had little to check for a clean result.
     """
-    if deployment.stack.hosts and not any(map(deployment.configured, ("patroni", "repmgrd", "pgpool"))):
+    if deployment.stack.hosts and not any(map(deployment.configured, MANAGERS)):
         yield Problem(FileSetting("", deployment.stack.origin))

@@ -17,7 +17,7 @@ from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _UNIT: Final = "*/etc/systemd/system/patroni.service"
 _PRESET: Final = "etc/systemd/system-preset/50-stack.preset"
-_MUST_BE_ENABLED: Final = ("etcd", "haproxy", "keepalived", "patroni", "pgpool", "repmgrd")
+_MUST_BE_ENABLED: Final = ("etcd", "haproxy", "keepalived", "patroni", "pg_autoctl", "pgpool", "repmgrd")
 _CHANGE_THE_USER: Final = ("su", "sudo", "runuser", "setpriv", "gosu", "docker", "podman")
 _SLOW_RESTART_S: Final = 30
 _SHORT_STOP_S: Final = 10

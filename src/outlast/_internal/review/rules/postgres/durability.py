@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from outlast._internal.deployment.formats.formation import QUORUM
 from outlast._internal.deployment.formats.standby_names import standby_names
 from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
@@ -15,7 +16,7 @@ from outlast._internal.review.rules.deployment.shared import (
     NO_SPARE_SYNC_STANDBY,
     SPARE_STANDBY_FIRST,
 )
-from outlast._internal.review.subjects import each_server, known_to
+from outlast._internal.review.subjects import each_server, each_server_and_monitor, known_to
 
 
 @ReviewRule(
@@ -29,7 +30,7 @@ from outlast._internal.review.subjects import each_server, known_to
     source="PostgreSQL manual, fsync",
     example=RuleExample(cluster="repmgr", files="postgresql.conf", bad="fsync = off", good="fsync = on"),
 )
-@each_server
+@each_server_and_monitor
 def check_fsync(server: ServerParameters) -> Iterator[Problem]:
     """Report servers that have ``fsync`` off."""
     if server.boolean("fsync") is False:
@@ -158,11 +159,11 @@ def check_commit_waits_for_readers(server: ServerParameters) -> Iterator[Problem
     name="asynchronous",
     title="Replication is asynchronous",
     severity="warning",
-    summary="synchronous_standby_names is {value}, so replication is asynchronous",
+    summary="{key} is {value}, so replication is asynchronous",
     consequence="A failover can lose committed writes.",
     correction="If no write may be lost, {first}set it to '{names}'.",
     cost=f"Each commit takes a round trip to a standby. {BLOCKED_WRITES}",
-    usual_words={"first": SPARE_STANDBY_FIRST, "names": "ANY 1 (*)"},
+    usual_words={"key": "synchronous_standby_names", "first": SPARE_STANDBY_FIRST, "names": "ANY 1 (*)"},
     source='PostgreSQL manual, "Synchronous Replication"',
     example=RuleExample(
         cluster="repmgr",
@@ -174,6 +175,14 @@ def check_commit_waits_for_readers(server: ServerParameters) -> Iterator[Problem
 )
 def check_asynchronous(deployment: Deployment) -> Iterator[Problem]:
     """Report servers without synchronous standbys. Servers under Patroni are covered by a separate rule."""
+    if deployment.keepers:  # pg_autoctl derives synchronous_standby_names from the formation
+        formation = deployment.formation
+        outside = [name for name in formation.listed_nodes if not formation.is_in_quorum(name)]
+        if len(formation.listed_nodes) - len(outside) < 2:
+            for name in outside:
+                words = {"key": f"The {QUORUM} of {name}", "names": "true", "first": ""}
+                yield Problem(formation.at(QUORUM, name), words)
+        return
     has_spare_standby = max(deployment.data_node_count, len(deployment.nodes)) > 2
     first = "" if has_spare_standby else SPARE_STANDBY_FIRST
     for server in deployment.parameter_sets:

@@ -31,7 +31,9 @@ _SAMPLE_ADDRESS: Final = re.compile(rf"(?<!\S)(?:{_LETTERED_ADDRESS}|{_DESCRIBED
 def _lists(deployment: Deployment) -> Iterator[tuple[Sequence[FileSetting], int | None]]:
     """Yield each list of pg_hba lines with its server's version."""
     yield from ((node.hba, node.version) for node in deployment.nodes)
-    yield from ((server.hba, server.version) for server in deployment.loose_servers)
+    yield from (
+        (server.hba, server.version) for server in (*deployment.monitor_servers, *deployment.loose_servers)
+    )
 
 
 def _may_be_extended(lines: Sequence[FileSetting], deployment: Deployment) -> bool:

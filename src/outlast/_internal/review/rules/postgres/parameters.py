@@ -16,7 +16,7 @@ from outlast._internal.results.history.coverage import TAKES_OVER
 from outlast._internal.review.comparing import closest
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import LISTEN_ADDRESS, SYNTAX
-from outlast._internal.review.subjects import each_node, each_server
+from outlast._internal.review.subjects import each_node, each_server, each_server_and_monitor
 
 _FORMER_NAMES: Final = ("sort_mem", "vacuum_mem", "ssl_ecdh_curve")
 """Obsolete parameter names that PostgreSQL still accepts as aliases. Source: map_old_guc_names in guc.c."""
@@ -28,7 +28,12 @@ _GONE_BEFORE_TABLE: Final = ("unix_socket_directory", "replication_timeout")
 def check_syntax(deployment: Deployment) -> Iterator[Problem]:
     """Report lines in PostgreSQL's files that do not parse. One such line keeps the server from starting."""
     managed = (node.files for node in deployment.patroni.nodes)
-    for server in (*managed, *deployment.plain_servers.values(), *deployment.loose_servers):
+    for server in (
+        *managed,
+        *deployment.plain_servers.values(),
+        *deployment.monitor_servers,
+        *deployment.loose_servers,
+    ):
         for at, reason in server.syntax_errors:
             yield Problem(at, {"reason": reason})
 
@@ -48,7 +53,7 @@ def check_syntax(deployment: Deployment) -> Iterator[Problem]:
 def check_names(deployment: Deployment) -> Iterator[Problem]:
     """Report unknown parameters in PostgreSQL's own files. Extensions' names, which have a dot, are skipped."""
     known = parameter_types()
-    for server in deployment.parameter_sets:
+    for server in deployment.all_parameter_sets:
         for name, at in server.settings.entries.items():
             if at.kind != "postgresql" or not name.isidentifier() or name in _FORMER_NAMES:
                 continue
@@ -83,7 +88,7 @@ def check_names(deployment: Deployment) -> Iterator[Problem]:
         cluster="repmgr", files="postgresql.conf", bad="shared_buffers = 1gb", good="shared_buffers = 1GB"
     ),
 )
-@each_server
+@each_server_and_monitor
 def check_values(server: ServerParameters) -> Iterator[Problem]:
     """Report values that have the wrong type for their parameter or are out of range."""
     for name, at in server.settings.entries.items():

@@ -117,8 +117,10 @@ def _cuts_off_writes(pooler: PgbouncerConfig, deployment: Deployment) -> bool:
 def _may_be_rewritten(database: PooledDatabase, pooler: PgbouncerConfig, deployment: Deployment) -> bool:
     """Return whether a failover script may rewrite a database entry.
 
-    Without Patroni this is always assumed, because repmgr and Pgpool-II run the user's commands in every failover.
+    repmgr and Pgpool-II run the user's commands in every failover, and pg_auto_failover runs none.
     """
+    if deployment.keepers:
+        return database.at.file != pooler.file.file
     nodes = deployment.patroni.nodes
     sections = [settings for node in nodes for settings in (node.local.settings, node.dynamic.settings)]
     callbacks = {

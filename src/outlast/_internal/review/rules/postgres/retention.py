@@ -29,7 +29,11 @@ def check_default_slot_limit(deployment: Deployment) -> Iterator[Problem]:
     )
     for server in map(ServerParameters.of, deployment.nodes):
         limit = server["max_slot_wal_keep_size"]
-        if (has_slots or server.decodes) and not limit and not server.is_older_than(_SLOT_LIMIT_SINCE):
+        if (
+            (has_slots or deployment.keepers or server.decodes)
+            and not limit
+            and not server.is_older_than(_SLOT_LIMIT_SINCE)
+        ):
             yield Problem(limit)
 
 

@@ -1,0 +1,78 @@
+"""Checks that a pg_auto_failover cluster's files describe one whole formation that Outlast can test."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.settings import FileSetting
+from outlast._internal.deployment.hosts import FORMATION_FILE, Stack
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
+
+PASS_ALL_NODES: Final = (
+    "pass the files of the monitor and of every data node, as 'outlast collect' copies them"
+)
+
+
+def require_whole_formation(stack: Stack) -> None:
+    """Raise ConfigError unless any hosts that run pg_autoctl are one monitor and all nodes of one formation.
+
+    Settings that no file states are recorded as differences.
+    """
+    deployment = Deployment.of(stack)
+    for service in deployment.running("pg_autoctl"):
+        if not service.config:
+            reason = f"{service.host.name} runs pg_autoctl, but has no pg_autoctl.cfg"
+            raise ConfigError(
+                reason, file=stack.origin, hint="it is below the hidden ~postgres/.config/pg_autoctl"
+            )
+    if not (nodes := deployment.autoctl_nodes):
+        return
+    for node in nodes:
+        _require_supported(node)
+    monitor, keepers = deployment.monitor, deployment.keepers
+    if not keepers:
+        raise _refusal(nodes[0]["pg_autoctl.role"], "there is a monitor, but no data node", PASS_ALL_NODES)
+    if not monitor:
+        raise _refusal(keepers[0]["pg_autoctl.monitor"], "no host runs this monitor", PASS_ALL_NODES)
+    if others := [node for node in nodes if node.is_monitor and node is not monitor]:
+        raise _refusal(
+            others[0]["pg_autoctl.role"], "this is a second monitor", "pass the hosts of one cluster"
+        )
+    if len({node.settings.host for node in keepers}) < len(keepers):
+        raise ConfigError("two data nodes share a host; Outlast needs one host for each", file=stack.origin)
+    if not monitor.server.parameters.root.file:
+        yours = "the monitor's postgresql.conf is missing"
+        stack.differ(monitor.settings.root.file, yours, "the lab uses the default timeouts")
+    if stack.formation_file:
+        _require_same_nodes(deployment, stack.formation_file.origin)
+    else:
+        yours = f"there is no {FORMATION_FILE}, the output of 'pg_autoctl show settings --json'"
+        stack.differ(stack.origin, yours, "the lab uses equal priorities and synchronous replication")
+
+
+def _require_supported(node: AutoctlNode) -> None:
+    for at, reason in node.errors():
+        raise _refusal(at, reason)
+    if (kind := node["pg_autoctl.nodekind"]).text in ("coordinator", "worker"):
+        raise _refusal(kind, f"this node is a Citus {kind.text}, and Outlast cannot test a Citus formation")
+    if node.monitor_uri == "PG_AUTOCTL_DISABLED":
+        reason = "this node's monitor is disabled, so nothing starts a failover"
+        raise _refusal(node["pg_autoctl.monitor"], reason, "run: pg_autoctl enable monitor")
+
+
+def _require_same_nodes(deployment: Deployment, file: str) -> None:
+    formation = deployment.formation
+    listed = formation.listed_nodes
+    for name in formation.nodes:
+        if name not in listed:
+            hint = f"save the output of: pg_autoctl show settings --json --formation {formation.name}"
+            raise ConfigError(f"the file does not list the node {name}", file=file, hint=hint)
+    for name, at in listed.items():
+        if name not in formation.nodes:
+            raise _refusal(at, f"the formation has the node {name}, but no host runs it", PASS_ALL_NODES)
+
+
+def _refusal(at: FileSetting, reason: str, hint: str | None = None) -> ConfigError:
+    return ConfigError(reason, file=at.file, line=at.line, hint=hint)
