@@ -24,6 +24,8 @@ from outlast._internal.deployment.model.parameter_types import parameter_types
 from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig
 
 _PGPOOL_MILLISECONDS: Final = ("connect_timeout", "delay_threshold_by_time")
+_AUTOCTL_OWN_KEYS: Final = ("postgresql.username", "postgresql.host", "replication.backup_directory")
+"""What pg_autoctl fills in differently on each node, or only on the first."""
 _HAPROXY_INTERVALS: Final = ("inter", "fastinter", "downinter", "agent-inter", "slowstart")
 
 
@@ -53,7 +55,6 @@ def comparable_files(deployment: Deployment) -> Iterator[tuple[str, list[Compara
     groups: list[tuple[str, list[FileSettings]]] = [
         ("patroni", [node.local.settings for node in deployment.patroni.nodes]),
         ("patroni", [node.files.parameters for node in deployment.patroni.nodes]),
-        ("pg_autoctl", [node.settings for node in deployment.keepers]),
         ("postgres", servers or [server.parameters for server in deployment.plain_servers.values()]),
         ("repmgrd", [node.settings for node in deployment.repmgr_nodes]),
         ("pgpool", [pgpool.settings for pgpool in deployment.pgpools]),
@@ -63,6 +64,7 @@ def comparable_files(deployment: Deployment) -> Iterator[tuple[str, list[Compara
     ]
     for program, group in groups:
         yield program, _distinct(_of_settings(filter(is_known, file.entries.values())) for file in group)
+    yield "pg_autoctl", _distinct(_of_autoctl(node.settings) for node in deployment.keepers)
     yield "pg_hba", _distinct(_of_hba(node.hba) for node in deployment.nodes)
     yield "haproxy", _distinct(map(_of_haproxy, deployment.haproxy))
     yield "pgbouncer", _distinct(map(_of_pgbouncer, deployment.pgbouncer))
@@ -120,6 +122,10 @@ def _of_settings(settings: Iterable[FileSetting]) -> ComparableFile:
         for setting in settings
         if setting.path and not isinstance(setting.value, dict | list) and "pg_hba" not in setting.path
     }
+
+
+def _of_autoctl(settings: FileSettings) -> ComparableFile:
+    return _of_settings(at for key, at in settings.entries.items() if at and key not in _AUTOCTL_OWN_KEYS)
 
 
 def _name_of(setting: FileSetting) -> tuple[str, ...]:

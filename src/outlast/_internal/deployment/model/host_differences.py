@@ -13,7 +13,7 @@ from outlast._internal.deployment.model.host_trees import comparable_trees
 
 _OWN_KEYS: Final = re.compile(
     r"(etcd_)?name|node.(id|name)|router_id|state|(wd_|failover_)?priority|.*initial.cluster.*|partner_addrs"
-    r"|nopreempt|backup_directory|primary_(conninfo|slot_name)|lc_(messages|numeric|time)"
+    r"|nopreempt|primary_(conninfo|slot_name)|lc_(messages|numeric|time)"
 )
 """Matches the names of the settings that are expected to differ between hosts, or that only format output."""
 

@@ -17,7 +17,7 @@ from outlast._internal.deployment.services import SERVERS, HostService, services
 
 _NOT_COMPARED: Final = re.compile(
     r"/systemd/|^/etc/outlast/|^/dev/|/\.?ssh/|\.(crt|pem|key|signal|bak|backup|old|orig)$"
-    r"|/(myid|pgpool_node_id|hostname|machine-id|recovery\.(conf|done)|postgresql-auto-failover.*)$"
+    r"|/(myid|pgpool_node_id|hostname|machine-id|recovery\.(conf|done)|postgresql[.-]auto.*)$"
 )
 """Matches units, which are compared by their directives, and files that state a host's identity or current role."""
 _REMARKS: Final = ("Description", "Documentation")
