@@ -18,6 +18,8 @@ from outlast._internal.frontends.cli.main import run
         (["--system", "patroni", "--config", "x.yaml"], "are synonyms"),
         (["--lab", "x", "--profile", "fast"], "--lab uses a running cluster"),
         (["--lab", "x", "--set", "sync=off"], "--lab uses a running cluster"),
+        (["--lab", "x", "--with", "monitoring"], "--with applies to a new lab"),
+        (["--with", "monitoring", "--set", "tls=on"], "monitoring is not supported with tls=on"),
         (["--system", "nonsense"], "nonsense"),
         (["--set", "nonsense=1"], "nonsense"),
         (["--lab", "nowhere"], "lab nowhere does not exist"),

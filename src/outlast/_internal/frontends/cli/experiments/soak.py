@@ -33,11 +33,14 @@ from outlast._internal.frontends.cli.options import (
     runtime_option,
     seed_option,
     set_option,
+    with_option,
 )
 from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json
 from outlast._internal.frontends.cli.report_files import check_overwrites, write_junit
 from outlast._internal.lab.clusters import lifecycle, lookup
+from outlast._internal.lab.clusters.service_registry import absence_reason, watcher_addresses
 from outlast._internal.lab.interfaces.base import Cluster, HasCandidates, HasPrimary, HasServers, Switchable
+from outlast._internal.monitoring.services import with_monitoring
 from outlast._internal.postgres.soak.log_files import SoakLogs
 from outlast._internal.postgres.soak.plan import NAME, SoakTimes, check_settings, promotable, rotation
 from outlast._internal.postgres.soak.runner import Director
@@ -59,6 +62,7 @@ class SoakOptions(RunOptions):
     validation_interval: float = 60.0
     log_dir: Path = Path("test-logs")
     config: str | None = None
+    extras: tuple[str, ...] = ()
 
     @property
     def source(self) -> str:
@@ -72,6 +76,7 @@ class SoakOptions(RunOptions):
             *("--failover-interval", f"{self.failover_interval:g}"),
             *("--validation-interval", f"{self.validation_interval:g}"),
             *given(("--config", self.config)),
+            *given(*(("--with", extra) for extra in self.extras)),
             *self.words(),
         ]
 
@@ -113,6 +118,7 @@ class SoakOptions(RunOptions):
     runtime_option,
     image_option,
     bin_option,
+    with_option,
     seed_option(),
     junit_option,
     keep_option,
@@ -141,6 +147,8 @@ async def soak(options: SoakOptions) -> int:
         request = options.request(options.replay(), diary.line, options.overrides())
         try:
             async with request.cluster(spec, NAME) as cluster:
+                for line in watcher_addresses(cluster):
+                    diary.line(line)
                 result = await Director(cluster, times, diary, progress, request).run()
         except asyncio.CancelledError:
             return _never_began(
@@ -169,6 +177,10 @@ async def _cluster(options: SoakOptions, times: SoakTimes) -> ClusterSpec:
     for_cluster, for_drill = split_overrides(options.overrides())
     as_it_is(options.lab, options.system is not None, options.config is not None, for_cluster)
     if options.lab is not None:
+        if options.extras:
+            raise click.UsageError(
+                "--with applies to a new lab, so it cannot be combined with --lab or --dsn"
+            )
         attached = lookup.attach(options.lab, "load")
         if times.failovers():
             lookup.open_lab(options.lab, "switchover")
@@ -176,12 +188,23 @@ async def _cluster(options: SoakOptions, times: SoakTimes) -> ClusterSpec:
         _check_able(attached, times)
         return attached.spec
     spec = load_cluster(options.source, for_cluster)
+    if "monitoring" in options.extras:
+        spec = _monitored(spec)
     check_settings(times, for_drill)
     async with lifecycle.dry_lab(spec) as cluster:
         _check_able(cluster, times)
         candidates = promotable(spec, isinstance(cluster, HasCandidates))
         # Called only for validation: this raises an error if no standby can be promoted.
         rotation(candidates, spec.primary().name, len(times.failovers()))
+    return spec
+
+
+def _monitored(spec: ClusterSpec) -> ClusterSpec:
+    """Return the cluster with monitoring. Raises UnavailableError if its dashboards would have no data."""
+    spec = with_monitoring(spec, "grafana")
+    for service in spec.services:
+        if service.kind == "prometheus" and (reason := absence_reason(spec, service)):
+            raise UnavailableError(f"cannot use --with monitoring: {reason}")
     return spec
 
 
