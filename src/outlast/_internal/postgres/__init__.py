@@ -73,6 +73,8 @@ PLUGIN = Plugin(
         "nodes_healthy": ".checks:CHECKS",
         "failovers": ".checks:CHECKS",
         "validations": ".checks:CHECKS",
+        "validations_unequal": ".checks:CHECKS",
+        "run_time_s": ".checks:CHECKS",
     },
     routes={
         "libpq": ".routes.libpq:LibpqRoute",

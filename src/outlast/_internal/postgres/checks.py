@@ -61,9 +61,14 @@ CHECKS: Final = (
             rank=18,
         ),
         own_ops=True,
+        title="Is every row as it was committed?",
         symptom="lost-writes",
     ),
-    CheckDefinition("nodes_healthy", slowed=Slowed.WAITS, symptom="node-behind"),
-    CheckDefinition("failovers", slowed=Slowed.WAITS),
-    CheckDefinition("validations", slowed=Slowed.WAITS),
+    CheckDefinition(
+        "nodes_healthy", title="Were all nodes healthy?", slowed=Slowed.WAITS, symptom="node-behind"
+    ),
+    CheckDefinition("failovers", title="Did every failover complete?", slowed=Slowed.WAITS),
+    CheckDefinition("validations", title="Did the validations run?", slowed=Slowed.WAITS),
+    CheckDefinition("validations_unequal", title="Did the nodes agree at every validation?"),
+    CheckDefinition("run_time_s", title="Did the soak run to its end?", slowed=Slowed.WORK),
 )

@@ -79,8 +79,16 @@ def _errors(
 
     about = f"{access} that failed while no fault was active"
     limit = LimitDefinition(name, _COUNT, about, default, adds_up=True, whole_run=True, rank=rank)
+    title = f"Did {access} fail while no fault was active?"
     return CheckDefinition(
-        name, make, limit=limit, suits=suits, own_ops=True, slowed=Slowed.ERRORS, symptom="outage"
+        name,
+        make,
+        limit=limit,
+        suits=suits,
+        own_ops=True,
+        title=title,
+        slowed=Slowed.ERRORS,
+        symptom="outage",
     )
 
 
@@ -242,6 +250,7 @@ CHECKS: Final = (
             needs_servers=True,
             rank=12,
         ),
+        title="Did the standbys keep up?",
         slowed=Slowed.WORK,
         symptom="node-behind",
     ),
@@ -264,6 +273,7 @@ CHECKS: Final = (
             whole_run=True,
             rank=17,
         ),
+        title="Was a node promoted while no fault was active?",
         slowed=Slowed.EVENTS,
         symptom="failover",
     ),

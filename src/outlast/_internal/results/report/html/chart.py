@@ -7,11 +7,12 @@ For example, acknowledged operations are above the axis, and failed and unknown 
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 import numpy as np
 
+from outlast._internal.results.checkers.durability.writes import requests_of
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.op import F64
 from outlast._internal.results.report.html.axes import (
@@ -144,6 +145,14 @@ def part_chart(data: ChartData, ident: str, start_s: float, end_s: float, *, cur
     margin_s = max(0.2, (end_s - start_s) * 0.12)
     frame = TimeFrame(max(0.0, start_s - margin_s), min(data.end_s, end_s + margin_s))
     return _chart(data, ident, frame, whole=False, curves=curves)
+
+
+def outage_chart(data: ChartData, workload: str, start_s: float, end_s: float) -> Chart:
+    """Return the chart of a workload's outage. It has only its writes, because standbys go on serving reads."""
+    shown = requests_of(data.history, workload) | data.times.lost
+    only_writes = replace(data, times=replace(data.times, hidden=~shown))
+    chart = part_chart(only_writes, "outage", start_s, end_s, curves=True)
+    return replace(chart, panels=(replace(chart.panels[0], title="Writes"),))
 
 
 def _chart(data: ChartData, ident: str, frame: TimeFrame, *, whole: bool, curves: bool) -> Chart:

@@ -29,7 +29,7 @@ from outlast._internal.results.history.history import History
 from outlast._internal.results.history.store import RunDocument, configuration_folder
 from outlast._internal.results.report.findings import CheckResult
 from outlast._internal.results.report.html.axes import bytes_words
-from outlast._internal.results.report.html.chart import Chart, part_chart, run_chart
+from outlast._internal.results.report.html.chart import Chart, outage_chart, part_chart, run_chart
 from outlast._internal.results.report.html.embedded_files import embed, observations_file, ops_file
 from outlast._internal.results.report.html.figures import figures, outage_splits
 from outlast._internal.results.report.html.lanes import ChartData, run_end_s
@@ -123,7 +123,7 @@ def run_page(history: History, document: RunDocument, folder: Path) -> str:
     charts: dict[str, Chart] = {"run": run_chart(data)}
     if splits:
         widest = max(splits, key=lambda split: split.seconds)
-        charts["outage"] = part_chart(data, "outage", widest.start_s, widest.end_s, curves=True)
+        charts["outage"] = outage_chart(data, widest.workload, widest.start_s, widest.end_s)
     if data.losses:
         first_s, last_s = min(loss.first_s for loss in data.losses), max(loss.last_s for loss in data.losses)
         charts["losses"] = part_chart(data, "losses", first_s, last_s, curves=False)
