@@ -67,6 +67,8 @@ def check_panel(panel: dict[str, Any]) -> None:
     for target in panel["targets"]:
         assert target["expr"].strip() == target["expr"] != ""
         assert target["datasource"] == {"type": "prometheus", "uid": "${datasource}"}
+        if panel["type"] == "state-timeline":
+            assert target["legendFormat"].count("{{") <= 1, "a second label multiplies the lanes"
 
 
 def check_places(panels: list[dict[str, Any]]) -> None:

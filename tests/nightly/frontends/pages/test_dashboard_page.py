@@ -116,6 +116,16 @@ class TestWithPrometheus:
             assert page.locator(".chart:has(.mark):has(text.time)").count() == charts > 0
         assert all(asked.startswith(f"{monitored.url}/") for asked in page.asked)
 
+    def test_each_node_has_one_lane_and_values_are_coloured(
+        self, open_page: OpenPage, monitored: MonitoredLab
+    ) -> None:
+        page = opened(open_page, f"{monitored.url}/?from=now-15m&to=now")
+        for title in ("Role", "Node state", "Synchronous state", "Replication slots"):
+            lanes = panel(page, title).locator(".name").all_text_contents()
+            assert [lane.replace("_", "-") for lane in lanes] == ["pg-node-1", "pg-node-2", "pg-node-3"]
+        assert panel(page, "Writable nodes").get_attribute("data-color") == "green"
+        assert panel(page, "Availability").locator(".state.red").count() > 0
+
     def test_the_time_range_can_be_chosen_and_the_page_fits_a_phone(
         self, open_page: OpenPage, monitored: MonitoredLab
     ) -> None:

@@ -20,8 +20,7 @@ from outlast._internal.monitoring.grafana.catalogue import DASHBOARDS, FAULT_QUE
 from outlast._internal.monitoring.grafana.model import Dashboard, DashboardPanel
 
 SOURCE: Final = DataSourceRef(type_val="prometheus", uid="${datasource}")
-HEIGHTS: Final = {"stat": 4, "timeseries": 8, "state-timeline": 6, "table": 8}
-COLUMNS: Final = 24
+HEIGHTS: Final = {"stat": 4, "timeseries": 8, "state-timeline": 8, "table": 8}
 _BUILDERS: Final[dict[str, Any]] = {
     "timeseries": timeseries.Panel,
     "stat": stat_panel.Panel,
@@ -63,8 +62,7 @@ def grafana_json(dashboard: Dashboard) -> str:
         panel["id"] = number
     drawn = [panel for panel in document["panels"] if panel["type"] != "row"]
     for panel, source in zip(drawn, dashboard.panels(), strict=True):
-        if source.states:
-            panel["fieldConfig"]["defaults"] |= _state_colors(source)
+        panel["fieldConfig"]["defaults"] |= _colors(source)
     document["annotations"] = {"list": [*([_faults()] if dashboard.faults else []), _failovers(dashboard)]}
     document["id"] = None
     return json.dumps(document, indent=1, sort_keys=True) + "\n"
@@ -95,6 +93,37 @@ def _panel(panel: DashboardPanel) -> Any:
     return builder
 
 
+def _colors(panel: DashboardPanel) -> dict[str, Any]:
+    """Return the field options that colour a panel's values."""
+    if panel.states:
+        return _state_colors(panel)
+    if panel.kind == "stat":
+        # A neutral panel needs thresholds too, because Grafana's default ones turn red at 80.
+        is_neutral = panel.red_below is None and panel.red_from is None
+        return {
+            "color": {"mode": "thresholds"},
+            "thresholds": _thresholds(panel, "text" if is_neutral else "green"),
+        }
+    if panel.red_from is None:
+        return {}
+    # Without a soft maximum, the axis of a series of zeros would reach far into the red area.
+    axis = {"axisSoftMin": 0, "axisSoftMax": min(panel.red_from, 1)}
+    return {
+        "custom": {"thresholdsStyle": {"mode": "line+area"}, **axis},
+        "thresholds": _thresholds(panel, "transparent"),
+    }
+
+
+def _thresholds(panel: DashboardPanel, good_color: str) -> dict[str, Any]:
+    """Return Grafana's thresholds. Each step applies from its value upwards, and the first has no value."""
+    steps = [{"value": panel.red_below, "color": good_color}]
+    if panel.red_below is not None:
+        steps.insert(0, {"value": None, "color": "red"})
+    if panel.red_from is not None:
+        steps.append({"value": panel.red_from, "color": "red"})
+    return {"mode": "absolute", "steps": steps}
+
+
 def _state_colors(panel: DashboardPanel) -> dict[str, Any]:
     options = {
         str(state.value): {"text": state.text, "color": state.color, "index": index}
@@ -111,7 +140,7 @@ def _failovers(dashboard: Dashboard) -> dict[str, Any]:
         "datasource": {"type": "prometheus", "uid": "${datasource}"},
         "enable": True,
         "expr": dashboard.failovers.expr,
-        "iconColor": "red",
+        "iconColor": "purple",
         "name": "Failovers",
         "step": "1s",
         "titleFormat": dashboard.failovers.legend,

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
 from typing import Final, Literal
 
 Kind = Literal["timeseries", "stat", "table", "state-timeline"]
+StateColor = Literal["green", "red", "blue", "orange", "gray", "purple"]
+COLUMNS: Final = 24
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,7 +25,7 @@ class PanelState:
 
     value: int
     text: str
-    color: Literal["green", "red", "blue", "orange", "gray", "purple"]
+    color: StateColor
 
 
 UP_DOWN: Final = (PanelState(1, "up", "green"), PanelState(0, "down", "red"))
@@ -49,6 +52,8 @@ class DashboardPanel:
         sparse: Whether the panel may be empty on a healthy, idle cluster.
         states: The labels and colours with which particular values are displayed.
         shows_name: Whether a stat panel shows the name of its series instead of the value.
+        red_below: A stat panel shows a lower value in red.
+        red_from: A stat or time series panel shows this value, and any higher one, in red.
     """
 
     title: str
@@ -60,6 +65,8 @@ class DashboardPanel:
     sparse: bool = False
     states: tuple[PanelState, ...] = ()
     shows_name: bool = False
+    red_below: float | None = None
+    red_from: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,9 +113,11 @@ def one(
     return DashboardPanel(title, about, (Query(expr, legend),), unit, **more)  # type: ignore[arg-type]
 
 
-def stat(title: str, about: str, expr: str, unit: str = "short", legend: str = "") -> DashboardPanel:
+def stat(
+    title: str, about: str, expr: str, unit: str = "short", legend: str = "", **more: object
+) -> DashboardPanel:
     """Return a small panel that shows the current value. If ``legend`` is set, it shows the series name instead."""
-    return DashboardPanel(title, about, (Query(expr, legend),), unit, "stat", 4, shows_name=bool(legend))
+    return one(title, about, expr, legend, unit, kind="stat", width=4, shows_name=bool(legend), **more)
 
 
 def timeline(
@@ -118,34 +127,77 @@ def timeline(
     return DashboardPanel(title, about, (Query(expr, legend),), kind="state-timeline", states=states)
 
 
-def state_labels(title: str, about: str, expr: str) -> DashboardPanel:
-    """Return a state timeline panel for a metric that reports each node's state in a ``state`` label."""
-    return timeline(title, about, expr, (PanelState(1, "in this state", "blue"),), "{{node}}: {{state}}")
+def state_labels(
+    title: str, about: str, expr: str, states: Mapping[str, PanelState] | None = None
+) -> DashboardPanel:
+    """Return a state timeline panel for a metric that reports each node's state in a ``state`` label.
+
+    Args:
+        states: The states to display in each node's lane, by a regular expression for the label. The first match
+            applies, and ``expr`` must be a metric's name. Without them, each value of the label needs its own lane.
+    """
+    if states is None:
+        return timeline(title, about, expr, (PanelState(1, "in this state", "blue"),), "{{node}}: {{state}}")
+    numbered = " or ".join(f'{expr}{{state=~"{label}"}} * {state.value}' for label, state in states.items())
+    return timeline(title, about, f"max by (node) ({numbered})", tuple(states.values()))
+
+
+def side_by_side(*panels: DashboardPanel) -> tuple[DashboardPanel, ...]:
+    """Return the panels with equal widths that fill one line."""
+    return tuple(replace(panel, width=COLUMNS // len(panels)) for panel in panels)
 
 
 SUMMARY: Final = (
-    stat("Writable nodes", "Should be exactly 1.", "outlast_writable_nodes"),
-    stat("Primary", "The current or most recent primary.", "outlast_writable_node_info", legend="{{node}}"),
-    stat("Nodes up", "Servers that responded to the last probe.", "sum(outlast_node_up)"),
-    stat("Ready for failover", "Standbys that can be promoted now.", "outlast_failover_ready_nodes"),
+    stat("Writable nodes", "Should be exactly 1.", "outlast_writable_nodes", red_below=1, red_from=2),
+    stat(
+        "Primary",
+        "The latest primary. Red if it is not writable.",
+        "outlast_writable_node_info * ignoring (node) group_left outlast_writable_up",
+        legend="{{node}}",
+        red_below=1,
+    ),
+    stat("Nodes down", "Servers that missed the last probe.", "sum(1 - outlast_node_up)", red_from=1),
+    stat(
+        "Ready for failover",
+        "Standbys that can be promoted now.",
+        "outlast_failover_ready_nodes",
+        red_below=1,
+    ),
     stat("Primary changes", "Failovers and switchovers so far.", "outlast_primary_changes_total"),
-    stat("Alerts", "Alerts that are firing now.", 'count(ALERTS{alertstate="firing"}) or vector(0)'),
+    stat(
+        "Alerts", "Alerts that are firing now.", 'count(ALERTS{alertstate="firing"}) or vector(0)', red_from=1
+    ),
 )
 """The summary row that several PostgreSQL dashboards begin with."""
 
+WRITES: Final = timeline(
+    "Writes",
+    "Whether exactly one node can commit.",
+    "clamp_max(outlast_writable_nodes, 2)",
+    (
+        PanelState(1, "writable", "green"),
+        PanelState(0, "not writable", "red"),
+        PanelState(2, "split brain", "red"),
+    ),
+    "cluster",
+)
 NODE_UP: Final = timeline("Availability", "Whether each server responds to probes.", "outlast_node_up")
 ROLE: Final = timeline(
     "Role",
-    "The role of each node. A gap means that the node was unreachable.",
-    "outlast_node_writable",
-    (PanelState(1, "primary", "blue"), PanelState(0, "standby", "gray")),
+    "A gap means that the node was unreachable.",
+    "outlast_node_primary + outlast_node_writable",
+    (
+        PanelState(2, "primary", "blue"),
+        PanelState(1, "primary, not writable", "red"),
+        PanelState(0, "standby", "gray"),
+    ),
 )
 QUORUM: Final = timeline(
     "Quorum",
     "Whether a majority of the members is available to serve reads.",
     "outlast_dcs_quorum",
     (PanelState(1, "quorum", "green"), PanelState(0, "no quorum", "red")),
-    "consensus store",
+    "store",
 )
 TIMELINE: Final = one("Timeline", "The timeline ID of each server.", "outlast_node_timeline")
 REPLAY_LAG: Final = one(
@@ -153,13 +205,23 @@ REPLAY_LAG: Final = one(
     "WAL that each standby has not replayed yet.",
     "pg_stat_replication_replay_lag_bytes",
     unit="bytes",
+    red_from=64 * 2**20,  # as in the alert ReplicationLagHigh
 )
 REPLAY_LAG_AGE: Final = one(
     "Replay lag (time)",
     "Age of the oldest WAL that has not been replayed.",
     "outlast_node_lag_seconds",
     unit="s",
+    red_from=5,
 )
 SYNC_STATE: Final = state_labels(
-    "Synchronous state", "The sync_state of each standby in pg_stat_replication.", "outlast_node_sync_state"
+    "Synchronous state",
+    "The sync_state of each standby in pg_stat_replication.",
+    "outlast_node_sync_state",
+    {
+        "sync": PanelState(3, "sync", "green"),
+        "quorum": PanelState(2, "quorum", "blue"),
+        "potential": PanelState(1, "potential", "purple"),
+        "async": PanelState(0, "async", "gray"),
+    },
 )

@@ -10,23 +10,27 @@ from outlast._internal.monitoring.grafana.model import (
     SUMMARY,
     SYNC_STATE,
     TIMELINE,
+    WRITES,
     Dashboard,
     DashboardRow,
     PanelState,
-    state_labels,
+    StateColor,
     timeline,
 )
 from outlast._internal.systems.pg_auto_failover.exporter import STATE_CODES, UNKNOWN
 
-_STABLE: Final = {
-    "primary": PanelState(STATE_CODES["primary"], "primary", "blue"),
-    "secondary": PanelState(STATE_CODES["secondary"], "secondary", "green"),
-    "wait_primary": PanelState(STATE_CODES["wait_primary"], "wait_primary", "purple"),
-    "single": PanelState(STATE_CODES["single"], "single", "purple"),
+_COLORS: Final[dict[str, StateColor]] = {
+    "primary": "blue",
+    "secondary": "green",
+    "wait_primary": "purple",
+    "single": "purple",
+    "draining": "red",
+    "demote_timeout": "red",
+    "demoted": "red",
 }
 _STATES: Final = (
-    *(_STABLE.get(name, PanelState(code, name, "orange")) for name, code in STATE_CODES.items()),
-    PanelState(UNKNOWN, "unknown", "gray"),
+    *(PanelState(code, name, _COLORS.get(name, "orange")) for name, code in STATE_CODES.items()),
+    PanelState(UNKNOWN, "unknown", "red"),
 )
 
 BOARD: Final = Dashboard(
@@ -56,11 +60,7 @@ BOARD: Final = Dashboard(
                     "pg_auto_failover_node_state_reported_state_code",
                     _STATES,
                 ),
-                state_labels(
-                    "State history",
-                    "Each state that a node has been in, on its own row.",
-                    "outlast_manager_state",
-                ),
+                WRITES,
                 timeline(
                     "Keeper health",
                     "Whether each node's keeper is reporting to the monitor.",

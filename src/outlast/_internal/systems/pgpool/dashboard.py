@@ -10,6 +10,7 @@ from outlast._internal.monitoring.grafana.model import (
     SUMMARY,
     Dashboard,
     DashboardRow,
+    PanelState,
     one,
     state_labels,
     timeline,
@@ -35,6 +36,13 @@ BOARD: Final = Dashboard(
                     "Reported state",
                     "The status and role of each backend, as reported by Pgpool-II.",
                     "outlast_manager_state",
+                    {
+                        "(up|waiting) (primary|main)": PanelState(0, "primary", "blue"),
+                        "(up|waiting) .*": PanelState(1, "standby", "green"),
+                        "down .*": PanelState(2, "down", "red"),
+                        "quarantine .*": PanelState(3, "quarantine", "red"),
+                        ".*": PanelState(4, "unknown", "red"),
+                    },
                 ),
                 one(
                     "Queries sent",

@@ -1,6 +1,6 @@
 // The live page: one stream of events from the server, drawn as they come. All text from outside is set as text.
 import { bytes } from "/static/chart.js";
-import { drawLinks, drawTopology } from "/static/topology.js";
+import { drawLinks, drawTopology, isServer } from "/static/topology.js";
 import { Panels } from "/static/panels.js";
 import { Controls, api } from "/static/controls.js";
 
@@ -158,7 +158,7 @@ function drawLabs(labs) {
 
 function drawScene(scene) {
   state.scene = scene;
-  const known = scene.nodes.some((node) => node.role !== "" && node.role !== "dcs");
+  const known = scene.nodes.some((node) => node.role !== "" && isServer(node));
   if (known && !state.seen) { state.seen = true; reveal(true); panels.draw(); }
   document.title = `${scene.lab} · Outlast`;
   byId("lab-name").textContent = scene.lab;

@@ -1,8 +1,8 @@
-// Draws a lab: the primary in the middle of the upper row, what serves it below, and what is done to its wires.
+// Draws a lab: rows of proxies, primaries, standbys and other members, and the network faults between them.
 import { bytes } from "/static/chart.js";
 
 const NS = "http://www.w3.org/2000/svg";
-const BOX = 150, HIGH = 46;
+const BOX = 156, HIGH = 46;
 
 function make(name, attributes, text) {
   const element = document.createElementNS(NS, name);
@@ -12,13 +12,15 @@ function make(name, attributes, text) {
 }
 
 const shortened = (text, most) => (text.length > most ? `${text.slice(0, most - 1)}…` : text);
-const isServer = (node) => ["primary", "standby", "read-only", "silent", ""].includes(node.role);
+export const isServer = (node) => ["primary", "standby", "read-only", "silent", ""].includes(node.role);
+const isFailing = (node) => node.role === "silent" || Boolean(node.write_obstacle) || (!isServer(node) && !node.healthy);
 
 function places(scene, width) {
   const most = width < 500 ? 2 : 4;
-  const servers = scene.nodes.filter(isServer), others = scene.nodes.filter((node) => !isServer(node));
-  const led = servers.filter((node) => node.role === "primary"), rest = servers.filter((node) => node.role !== "primary");
-  const rows = [led, ...chunks(rest, most), ...chunks(others, most)].filter((row) => row.length);
+  const servers = scene.nodes.filter(isServer), proxies = scene.nodes.filter((node) => node.role === "balancer");
+  const others = scene.nodes.filter((node) => !isServer(node) && !proxies.includes(node));
+  const primaries = servers.filter((node) => node.role === "primary"), standbys = servers.filter((node) => node.role !== "primary");
+  const rows = [proxies, primaries, standbys, others].flatMap((nodes) => chunks(nodes, most));
   const found = new Map();
   rows.forEach((row, y) => row.forEach((node, x) => {
     const step = width / row.length;
@@ -27,13 +29,13 @@ function places(scene, width) {
   return { found, height: 34 + (rows.length - 1) * 104 + 40 };
 }
 
+// A full row has an even length, which leaves a gap in the middle for the arrows to the rows below.
 function chunks(list, size) {
-  const count = Math.ceil(list.length / size) || 1, each = Math.ceil(list.length / count) || 1;
-  return Array.from({ length: Math.ceil(list.length / each) }, (_, i) => list.slice(i * each, (i + 1) * each));
+  return Array.from({ length: Math.ceil(list.length / size) }, (_, i) => list.slice(i * size, (i + 1) * size));
 }
 
 export function drawTopology(holder, scene) {
-  const width = holder.clientWidth < 480 ? 340 : 640;
+  const width = holder.clientWidth < 480 ? 340 : 680;
   const { found, height } = places(scene, width);
   const svg = make("svg", { viewBox: `0 0 ${width} ${height}`, role: "img", "aria-label": told(scene) });
   const defs = make("defs", {}), marker = make("marker", { id: "to", viewBox: "0 0 8 8", refX: 7, refY: 4, markerWidth: 9, markerHeight: 9, orient: "auto", markerUnits: "userSpaceOnUse" });
@@ -46,8 +48,8 @@ export function drawTopology(holder, scene) {
   for (const node of scene.nodes) {
     const to = found.get(node.name);
     if (!primary || node.name === scene.primary || !isServer(node) || node.lag_bytes === null) continue;
-    svg.append(make("path", { class: `way${node.lag_bytes > 1e6 ? " behind" : ""}`, d: `M${primary.x} ${primary.y + HIGH / 2}L${to.x} ${to.y - HIGH / 2 - 3}`, "marker-end": "url(#to)" }));
-    tags.push(make("text", { class: `tag${node.lag_bytes > 1e6 ? " bad" : ""}`, x: (primary.x + to.x * 2) / 3, y: (primary.y + to.y * 2) / 3 - 4 }, node.lag_bytes > 0 ? `lag ${bytes(node.lag_bytes)}` : "no lag"));
+    svg.append(make("path", { class: `way${node.lag_bytes > 1e6 ? " behind" : ""}`, d: `M${primary.x} ${primary.y + HIGH / 2}V${to.y - HIGH / 2 - 42}H${to.x}V${to.y - HIGH / 2 - 3}`, "marker-end": "url(#to)" }));
+    tags.push(make("text", { class: `tag${node.lag_bytes > 1e6 ? " bad" : ""}`, x: to.x, y: to.y - HIGH / 2 - 19 }, node.lag_bytes > 0 ? `lag ${bytes(node.lag_bytes)}` : "no lag"));
   }
   for (const [key, link] of harmed) {
     const [a, b] = key.split("\n").map((name) => found.get(name));
@@ -61,7 +63,7 @@ export function drawTopology(holder, scene) {
   for (const node of scene.nodes) {
     const at = found.get(node.name);
     const kind = node.role === "primary" ? "primary" : node.role === "silent" ? "silent" : isServer(node) ? "standby" : "other";
-    const group = make("g", { class: kind });
+    const group = make("g", { class: isFailing(node) ? `${kind} failing` : kind });
     group.append(
       make("rect", { x: at.x - BOX / 2, y: at.y - HIGH / 2, width: BOX, height: HIGH }),
       make("text", { class: "name", x: at.x, y: at.y - 4 }, shortened(node.name, 18)),

@@ -5,11 +5,34 @@ from __future__ import annotations
 from typing import Final
 
 from outlast._internal.monitoring.grafana.model import (
+    SUMMARY,
+    WRITES,
     Dashboard,
+    DashboardPanel,
     DashboardRow,
     PanelState,
     one,
+    side_by_side,
     timeline,
+)
+
+
+def _routing(pool: str) -> DashboardPanel:
+    return timeline(
+        f"{pool.capitalize()} pool",
+        f"The servers to which HAProxy routes {pool}s.",
+        f'max by (server) (haproxy_server_status{{state="UP", proxy="{pool}"}})',
+        (PanelState(1, "routed", "green"), PanelState(0, "not routed", "gray")),
+        "{{server}}",
+    )
+
+
+_POOLS: Final = timeline(
+    "Pools",
+    "Whether each pool has a server. A gap means that HAProxy was down.",
+    'max by (proxy) (haproxy_server_status{state="UP"})',
+    (PanelState(1, "has a server", "green"), PanelState(0, "no server", "red")),
+    "{{proxy}}",
 )
 
 BOARD: Final = Dashboard(
@@ -19,16 +42,11 @@ BOARD: Final = Dashboard(
     "HAProxy health checks, sessions and traffic for each server.",
     "haproxy",
     (
+        DashboardRow("Summary", SUMMARY),
+        DashboardRow("Routing", (WRITES, _POOLS, _routing("write"), _routing("read"))),
         DashboardRow(
             "Servers",
-            (
-                timeline(
-                    "Server status",
-                    "Whether HAProxy routes connections to each server.",
-                    'haproxy_server_status{state="UP"}',
-                    (PanelState(1, "routed", "green"), PanelState(0, "not routed", "gray")),
-                    "{{proxy}} {{server}}",
-                ),
+            side_by_side(
                 one(
                     "Sessions",
                     "Open sessions on each server.",
@@ -53,7 +71,7 @@ BOARD: Final = Dashboard(
         ),
         DashboardRow(
             "Traffic",
-            (
+            side_by_side(
                 one(
                     "Bytes to clients",
                     "Bytes sent to clients per second.",
@@ -74,12 +92,7 @@ BOARD: Final = Dashboard(
                     "rate(haproxy_server_connection_errors_total[10s])",
                     "{{proxy}} {{server}}",
                     "cps",
-                ),
-                one(
-                    "Writable nodes",
-                    "Number of nodes that accept writes.",
-                    "outlast_writable_nodes",
-                    "writable",
+                    red_from=0.1,
                 ),
             ),
         ),

@@ -14,12 +14,58 @@ from outlast._internal.monitoring.grafana.model import (
     SUMMARY,
     SYNC_STATE,
     TIMELINE,
+    WRITES,
     Dashboard,
     DashboardRow,
     PanelState,
     one,
+    side_by_side,
     state_labels,
     timeline,
+)
+
+_NODE_STATE: Final = state_labels(
+    "Node state",
+    "The state that the cluster manager reports.",
+    "outlast_manager_state",
+    {  # the states of Patroni, pg_auto_failover and Pgpool-II
+        "running|primary|wait_primary|single|secondary|(up|waiting) .*": PanelState(0, "running", "green"),
+        "stopped|demoted|(down|quarantine) .*": PanelState(1, "down", "red"),
+        "crashed|.* failed.*": PanelState(2, "failed", "red"),
+        "not a member": PanelState(3, "not a member", "red"),
+        "unknown": PanelState(4, "unknown", "red"),
+        "maintenance": PanelState(5, "maintenance", "purple"),
+        ".*": PanelState(6, "in transition", "orange"),
+    },
+)
+_MANAGER_UP: Final = timeline(
+    "Cluster manager health", "Whether the cluster manager on each node is healthy.", "outlast_manager_up"
+)
+_STREAMING: Final = timeline(
+    "Streaming",
+    "Whether each standby is receiving WAL.",
+    "outlast_node_streaming",
+    (PanelState(1, "streaming", "green"), PanelState(0, "not streaming", "red")),
+)
+_SLOTS: Final = timeline(
+    "Replication slots",
+    "Whether each slot on the primary has a consumer.",
+    "max by (slot) (outlast_slot_active and on (node) outlast_node_primary == 1)",
+    (PanelState(1, "active", "green"), PanelState(0, "inactive", "red")),
+    "{{slot}}",
+)
+_RETAINED_WAL: Final = one(
+    "WAL retained by slots",
+    "The most WAL that a slot holds back on each node.",
+    "max by (node) (outlast_slot_retained_bytes)",
+    unit="bytes",
+    red_from=2**30,  # as in the alert ReplicationSlotGrowing
+)
+_WAL_POSITION: Final = one(
+    "WAL position",
+    "The primary's write LSN and the standbys' replay LSN.",
+    "outlast_node_lsn_bytes",
+    unit="bytes",
 )
 
 BOARD: Final = Dashboard(
@@ -31,60 +77,16 @@ BOARD: Final = Dashboard(
     (
         DashboardRow("Summary", SUMMARY),
         DashboardRow(
-            "Nodes",
-            (
-                NODE_UP,
-                ROLE,
-                TIMELINE,
-                one(
-                    "WAL position",
-                    "The write LSN on the primary and the replay LSN on standbys.",
-                    "outlast_node_lsn_bytes",
-                    unit="bytes",
-                ),
-            ),
+            "Nodes", side_by_side(WRITES, ROLE, NODE_UP) + side_by_side(_NODE_STATE, _MANAGER_UP, TIMELINE)
         ),
         DashboardRow(
             "Replication",
-            (
-                REPLAY_LAG,
-                REPLAY_LAG_AGE,
-                SYNC_STATE,
-                timeline(
-                    "Streaming",
-                    "Whether each standby is receiving WAL.",
-                    "outlast_node_streaming",
-                    (PanelState(1, "streaming", "green"), PanelState(0, "not streaming", "red")),
-                ),
-                one(
-                    "WAL retained by slots",
-                    "WAL that cannot be removed because a replication slot needs it.",
-                    "outlast_slot_retained_bytes",
-                    "{{slot}} on {{node}}",
-                    "bytes",
-                ),
-                timeline(
-                    "Replication slots",
-                    "Whether a consumer is connected to each slot.",
-                    "outlast_slot_active",
-                    (PanelState(1, "active", "green"), PanelState(0, "inactive", "gray")),
-                    "{{slot}} on {{node}}",
-                ),
-            ),
+            side_by_side(_STREAMING, SYNC_STATE, _SLOTS)
+            + side_by_side(REPLAY_LAG, REPLAY_LAG_AGE, _RETAINED_WAL, _WAL_POSITION),
         ),
         DashboardRow(
-            "Cluster manager and consensus store",
-            (
-                timeline(
-                    "Cluster manager health",
-                    "Whether the cluster manager on each node is healthy.",
-                    "outlast_manager_up",
-                ),
-                state_labels(
-                    "Node state",
-                    "The state of each node, as reported by the cluster manager.",
-                    "outlast_manager_state",
-                ),
+            "Consensus store",
+            side_by_side(
                 timeline(
                     "Consensus store members",
                     "Whether each member responds to probes.",
@@ -104,7 +106,7 @@ BOARD: Final = Dashboard(
         ),
         DashboardRow(
             "Load",
-            (
+            side_by_side(
                 one(
                     "Transactions",
                     "Commits per second on each node.",

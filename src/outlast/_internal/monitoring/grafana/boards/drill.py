@@ -37,11 +37,17 @@ BOARD: Final = Dashboard(
                 stat(
                     "Drill",
                     "The latest drill in this lab.",
-                    "outlast_drill_info",
+                    'outlast_drill_info{verdict!~"pass|"} * 0 or outlast_drill_info',
                     legend="{{drill}} {{verdict}}",
+                    red_below=1,
                 ),
                 stat("Elapsed time", "How long the workload has run.", "outlast_drill_elapsed_seconds", "s"),
-                stat("Active faults", "Faults that have not been healed.", "outlast_drill_faults_active"),
+                stat(
+                    "Active faults",
+                    "Faults that have not been healed.",
+                    "outlast_drill_faults_active",
+                    red_from=1,
+                ),
                 stat(
                     "Longest downtime",
                     "The longest outage so far (RTO).",
@@ -56,7 +62,7 @@ BOARD: Final = Dashboard(
             (
                 one(
                     "Throughput",
-                    "Successful operations per second.",
+                    "Successful operations per second, including reads.",
                     "outlast_drill_acks_per_second",
                     "successful operations",
                     "ops",
@@ -64,10 +70,11 @@ BOARD: Final = Dashboard(
                 ),
                 one(
                     "Current downtime",
-                    "How long the workload has been waiting for a successful operation.",
+                    "How long the current outage has lasted for the clients.",
                     "outlast_drill_outage_seconds",
                     "downtime",
                     "s",
+                    red_from=1,
                 ),
                 one(
                     "Operations by outcome",
@@ -78,9 +85,9 @@ BOARD: Final = Dashboard(
                 ),
                 one(
                     "Faults",
-                    "When each of the drill's faults was active.",
-                    "outlast_drill_fault_active",
-                    "{{fault}} on {{targets}}",
+                    "When a fault was active on each target.",
+                    "max by (targets) (outlast_drill_fault_active)",
+                    "{{targets}}",
                     kind="state-timeline",
                     sparse=True,
                     states=(PanelState(1, "active", "orange"),),
@@ -92,6 +99,7 @@ BOARD: Final = Dashboard(
                     " / clamp_min(sum(rate(outlast_drill_operations_total[5s])), 1)",
                     "errors",
                     "percentunit",
+                    red_from=0.01,
                 ),
             ),
         ),

@@ -94,11 +94,11 @@ BOARD: Final = Dashboard(
                     "Rows read per second on the primary and on the standbys.",
                     (
                         Query(
-                            "sum(rate(outlast_node_rows_read_total[10s]) and on (node) outlast_node_writable == 1)",
+                            "sum(rate(outlast_node_rows_read_total[10s]) and on (node) outlast_node_primary == 1)",
                             "primary",
                         ),
                         Query(
-                            "sum(rate(outlast_node_rows_read_total[10s]) and on (node) outlast_node_writable == 0)",
+                            "sum(rate(outlast_node_rows_read_total[10s]) and on (node) outlast_node_primary == 0)",
                             "standbys",
                         ),
                     ),

@@ -1,6 +1,7 @@
 // A line chart over time, in SVG, with a legend. Times are milliseconds since 1970. All text from outside is set as text.
 
-const COLOURS = 6, DASHES = 4, TOP = 8, BOTTOM = 20, RIGHT = 6, CHAR_PX = 6.6, LABEL_PX = 78;
+export const CHAR_PX = 6.6;
+const COLOURS = 6, DASHES = 4, TOP = 8, BOTTOM = 20, RIGHT = 6, LABEL_PX = 78;
 const TICKS_S = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200, 86400];
 
 const rounded = (value) => Number(value.toPrecision(3)).toLocaleString("en", { maximumFractionDigits: 6 });
@@ -88,9 +89,10 @@ export class Chart {
 
   // series: [{name, points: [[time, value or null]]}]. gap: points further apart are not joined. format: value → text.
   // bands: [{from, to, label}] are shaded. marks: [{at, label}] are vertical lines. empty: shown without any value.
+  // redFrom: this value and higher ones are bad.
   draw(data) {
     this.data = data;
-    const { series, format, gap, empty = "No data" } = data;
+    const { series, format, gap, redFrom = Infinity, empty = "No data" } = data;
     const { width, height } = this.plot.getBoundingClientRect();
     if (!width) return;
     const filled = series.some(({ points }) => points.some(([, value]) => value !== null));
@@ -98,6 +100,9 @@ export class Chart {
     const left = Math.max(46, 10 + CHAR_PX * Math.max(...values.map((value) => format(value).length))), right = width - RIGHT;
     const { x, under: parts, over } = backdrop(data, { left, right, floor });
     const y = (value) => floor - ((value - values[0]) / (values.at(-1) - values[0])) * (floor - TOP);
+    if (series.some(({ points }) => points.some(([, value]) => value >= redFrom))) {
+      parts.unshift(svg("rect", { class: "bad", x: left, y: TOP, width: right - left, height: y(redFrom) - TOP }));
+    }
     for (const value of filled ? values : []) {
       parts.push(svg("line", { class: "grid", x1: left, x2: right, y1: y(value), y2: y(value) }), svg("text", { class: "value", x: left - 6, y: y(value) + 4 }, format(value)));
     }
@@ -112,19 +117,20 @@ export class Chart {
   // The newest values, or those under the pointer.
   drawLegend() {
     if (!this.span) return;
-    const { from, to, series, format, gap, empty = "No data" } = this.data, [left, right] = this.span;
+    const { from, to, series, format, gap, redFrom = Infinity, empty = "No data" } = this.data, [left, right] = this.span;
     const pointing = this.pointer !== null && this.pointer >= left && this.pointer <= right;
     const at = pointing ? from + ((this.pointer - left) / (right - left)) * (to - from) : to;
     for (const end of ["x1", "x2"]) this.cursor.setAttribute(end, pointing ? this.pointer : -1);
     const shown = series.map(({ name, points }) => {
       const [when, value] = points.findLast(([time]) => time <= at) ?? [0, null];
-      return [name, value === null || at - when > gap ? "–" : format(value)];
+      return value === null || at - when > gap ? [name, "–", false] : [name, format(value), value >= redFrom];
     });
-    this.plot.setAttribute("aria-label", `${this.title}: ${shown.map((pair) => pair.join(" ")).join(", ") || empty}`);
-    this.legend.replaceChildren(...shown.map(([name, value], place) => {
+    this.plot.setAttribute("aria-label", `${this.title}: ${shown.map(([name, value]) => `${name} ${value}`).join(", ") || empty}`);
+    this.legend.replaceChildren(...shown.map(([name, value, isBad], place) => {
       const item = document.createElement("span"), figure = document.createElement("b"), sample = svg("svg", { class: style(place), "aria-hidden": "true" });
       sample.append(svg("line", { x1: 1, x2: 19, y1: 4, y2: 4 }));
       figure.textContent = value;
+      figure.classList.toggle("bad", isBad);
       item.append(sample, `${name} `, figure);
       return item;
     }), ...(pointing && shown.length ? [`at ${clock(at)}`] : []));

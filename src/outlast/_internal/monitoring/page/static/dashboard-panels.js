@@ -1,9 +1,9 @@
 // Draws the panels of Grafana's dashboard JSON: time series, stat, state timeline and table.
-import { Chart, backdrop, bytes, clock, count, seconds, svg } from "/static/chart.js";
+import { CHAR_PX, Chart, backdrop, bytes, clock, count, seconds, svg } from "/static/chart.js";
 
 const perSecond = (format) => (value) => `${format(value)}/s`;
 const UNITS = { bytes, s: seconds, ops: perSecond(count), cps: perSecond(count), Bps: perSecond(bytes), percentunit: (value) => `${count(value * 100)}%` };
-const ROW_PX = 38, BAR_PX = 14;
+const ROW_PX = 21, BAR_PX = 17;
 
 export function element(tag, className, text = "") {
   return Object.assign(document.createElement(tag), { className, textContent: text });
@@ -12,9 +12,15 @@ export function element(tag, className, text = "") {
 // A value's name and colour, if the panel maps it.
 const mapped = (panel, value) => (panel.fieldConfig?.defaults?.mappings ?? []).map((mapping) => mapping.options?.[value]).find(Boolean);
 
+const thresholds = (panel) => panel.fieldConfig?.defaults?.thresholds?.steps ?? [];
+
+// As in Grafana, a mapping comes first, and then the highest threshold that the value reaches.
+const colorOf = (panel, value) => (mapped(panel, value) ?? thresholds(panel).findLast((step) => value >= (step.value ?? -Infinity)))?.color ?? "";
+
 function timeSeries(card, panel, format) {
   const chart = new Chart(card, panel.title);
-  return (data) => chart.draw({ ...data, format });
+  const redFrom = thresholds(panel).find(({ color }) => color === "red")?.value;
+  return (data) => chart.draw({ ...data, format, redFrom });
 }
 
 function stat(card, panel, format) {
@@ -27,6 +33,8 @@ function stat(card, panel, format) {
       return panel.options?.textMode === "name" ? name : series.length > 1 ? `${name}: ${text}` : text;
     });
     holder.replaceChildren(...texts.map((text) => element("p", text.length > 10 ? "figure words" : "figure", text)));
+    const colors = series.map(({ points }) => colorOf(panel, points.at(-1)[1]));
+    card.dataset.color = colors.includes("red") ? "red" : colors[0] ?? "";
     if (!texts.length) holder.append(element("p", "figure words none", "No data"));
   };
 }
@@ -49,17 +57,21 @@ function stateTimeline(card, panel, format) {
   card.append(plot, legend);
   const draw = (data) => {
     shown = data;
-    const width = (drawnWidth = plot.getBoundingClientRect().width), floor = 8 + Math.max(2, data.series.length) * ROW_PX;
-    const { x, under, over } = backdrop(data, { left: 0, right: width - 6, floor }), seen = new Map(), parts = [];
+    const width = (drawnWidth = plot.getBoundingClientRect().width), floor = 8 + (data.series.length || 2) * ROW_PX;
+    const longest = Math.max(0, ...data.series.map(({ name }) => name.length));
+    const nameChars = Math.min(longest, Math.floor(width / 2.5 / CHAR_PX)), left = nameChars * CHAR_PX + 8;
+    const { x, under, over } = backdrop(data, { left, right: width - 6, floor }), seen = new Map(), parts = [];
     data.series.forEach(({ name, points }, row) => {
       const y = 8 + (row + 1) * ROW_PX - BAR_PX - 4;
-      parts.push(svg("text", { class: "name", x: 0, y: y - 3 }, name));
-      under.unshift(svg("rect", { class: "track", x: 0, y, width: width - 6, height: BAR_PX }));
+      const label = name.length > nameChars ? `…${name.slice(1 - nameChars)}` : name; // nodes' names differ at the end
+      parts.push(svg("text", { class: "name", x: 0, y: y + BAR_PX - 4 }, label));
+      under.unshift(svg("rect", { class: "track", x: left, y, width: width - 6 - left, height: BAR_PX }));
       for (const [from, to, value] of periods(points, data.step)) {
         const { text, color } = state(value), bar = svg("rect", { class: `state ${color}`, x: x(from), y, width: Math.max(1, x(to) - x(from)), height: BAR_PX });
         bar.append(svg("title", {}, `${name}: ${text}, ${clock(from)} to ${clock(to)}`));
         seen.set(color, new Set(seen.get(color)).add(text));
         parts.push(bar);
+        if (x(to) - x(from) > text.length * CHAR_PX + 8) parts.push(svg("text", { class: "inside", x: x(from) + 4, y: y + BAR_PX - 5 }, text));
       }
     });
     if (!data.series.length) parts.push(svg("text", { class: "empty", x: width / 2, y: floor / 2 + 8 }, data.empty));
