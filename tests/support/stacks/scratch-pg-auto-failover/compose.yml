@@ -1,0 +1,21 @@
+x-node: &node
+  image: clinic
+  restart: unless-stopped
+  command: pg_autoctl create postgres --auth trust --ssl-self-signed --pg-hba-lan --run
+  environment:
+    PGUSER: clinic
+    PGDATABASE: clinic
+    PG_AUTOCTL_MONITOR: postgres://autoctl_node@monitor/pg_auto_failover
+
+services:
+  monitor:
+    build: {context: ., network: host}
+    image: clinic
+    restart: unless-stopped
+    command: pg_autoctl create monitor --auth trust --ssl-self-signed --run
+  db1:
+    <<: *node
+    hostname: db1
+  db2:
+    <<: *node
+    hostname: db2
