@@ -48,6 +48,7 @@ def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
         "replication-quorum": text(bool(settings.voters(spec))),
         "number-sync-standbys": str(settings.number_sync_standbys(spec)),
     }
+    del values["monitor_keepalives"]  # listed as the options that it adds to the monitor's URI
     servers = server_table(major)
     monitor = replace(servers, program="PostgreSQL (monitor)")
     return [

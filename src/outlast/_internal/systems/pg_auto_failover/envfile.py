@@ -4,6 +4,7 @@
     APP_USER, APP_PASSWORD          The application's role. By default, each lab generates a password.
     POSTGRES_PASSWORD               The superuser's password. By default, each lab generates one.
     PG_HBA_CIDR                     A network that may connect. It becomes a pg_hba line on every node.
+    PG_WAL_SENDER_TIMEOUT           PostgreSQL's wal_sender_timeout, in milliseconds.
     PG_AUTOCTL_HEARTBEAT_INTERVAL   The seconds between the monitor's health checks.
     PG_AUTOCTL_<SETTING>            A monitor or keeper setting in its own unit, such as
                                     PG_AUTOCTL_PRIMARY_DEMOTE_TIMEOUT.
@@ -30,7 +31,7 @@ from outlast._internal.base.config.fields import RoleName
 from outlast._internal.base.config.formats.env import parse_env
 from outlast._internal.base.config.formats.templates import placeholder_in, unfilled
 from outlast._internal.base.errors import ConfigError
-from outlast._internal.postgres.section import DATASET, POSTGRESQL
+from outlast._internal.postgres.section import DATASET, POSTGRESQL, with_parameters
 from outlast._internal.systems.pg_auto_failover.section import (
     KEEPER_DEFAULTS,
     MONITOR_DEFAULTS,
@@ -38,10 +39,13 @@ from outlast._internal.systems.pg_auto_failover.section import (
 )
 
 _KEYS = ("LOAD_SCHEMA", "LOAD_TEST_DATA", "APP_USER", "APP_PASSWORD", "POSTGRES_PASSWORD", "PG_HBA_CIDR")
-_AUTOCTL = {f"PG_AUTOCTL_{name.upper()}": name for name in (*MONITOR_DEFAULTS, *KEEPER_DEFAULTS)}
+_AUTOCTL = {
+    f"PG_AUTOCTL_{name.upper()}": name for name in (*MONITOR_DEFAULTS, *KEEPER_DEFAULTS, "monitor_keepalives")
+}
 _HEARTBEAT = "PG_AUTOCTL_HEARTBEAT_INTERVAL"
 _DEBUG = "PG_AUTOCTL_DEBUG"
-_KNOWN = (*_KEYS, *_AUTOCTL, _HEARTBEAT, _DEBUG)
+_WAL_SENDER = "PG_WAL_SENDER_TIMEOUT"
+_KNOWN = (*_KEYS, *_AUTOCTL, _HEARTBEAT, _DEBUG, _WAL_SENDER)
 _NEAR_MISS = 0.8
 """An unknown key is reported as a misspelling if its similarity to a known key is at least this ratio.
 
@@ -76,6 +80,7 @@ class EnvSettings:
     autoctl: Mapping[str, int] = field(default_factory=dict)
     environment: Mapping[str, str] = field(default_factory=dict, repr=False)
     notes: tuple[str, ...] = ()
+    wal_sender_timeout_ms: int | None = None
 
     def applied_to(self, spec: ClusterSpec) -> ClusterSpec:
         """Return ``spec`` with these settings applied, except for the passwords, which go to the lab's credentials."""
@@ -89,6 +94,8 @@ class EnvSettings:
             line = f"host all all {self.pg_hba_cidr} scram-sha-256"
             postgresql = replace(POSTGRESQL.of(spec), pg_hba=(*POSTGRESQL.of(spec).pg_hba, line))
             spec = POSTGRESQL.replace(spec, postgresql)
+        if self.wal_sender_timeout_ms is not None:
+            spec = with_parameters(spec, {"wal_sender_timeout": f"{self.wal_sender_timeout_ms}ms"})
         if self.autoctl and spec.system != "pg_auto_failover":
             raise ConfigError(
                 f"PG_AUTOCTL_* variables apply only to pg_auto_failover, but {spec.name} uses {spec.system}"
@@ -119,6 +126,9 @@ def load_env_file(path: str | Path) -> EnvSettings:
         autoctl=_autoctl(values, str(path)),
         environment={key: value for key, (value, _) in values.items() if key == _DEBUG},
         notes=_unused(values, str(path)),
+        wal_sender_timeout_ms=_integer(values, _WAL_SENDER, str(path), "milliseconds")
+        if _WAL_SENDER in values
+        else None,
     )
 
 
@@ -143,23 +153,20 @@ def _unused(values: _Values, file: str) -> tuple[str, ...]:
 def _autoctl(values: _Values, file: str) -> dict[str, int]:
     """Return the monitor and keeper settings, under pg_auto_failover's names for them."""
     settings = {}
-    for key, (value, line) in values.items():
-        if key not in _AUTOCTL and key != _HEARTBEAT:
-            continue
-        if not value.isdecimal():
-            unit = "seconds" if key == _HEARTBEAT else "the unit that the setting uses"
-            raise ConfigError(
-                "must be a non-negative integer",
-                file=file,
-                key=key,
-                line=line,
-                hint=f"specify a number without a suffix, in {unit}",
-            )
+    for key in values:
         if key == _HEARTBEAT:
-            settings["health_check_period"] = int(value) * 1000
-        else:
-            settings[_AUTOCTL[key]] = int(value)
+            settings["health_check_period"] = _integer(values, key, file, "seconds") * 1000
+        elif key in _AUTOCTL:
+            settings[_AUTOCTL[key]] = _integer(values, key, file, "the unit that the setting uses")
     return settings
+
+
+def _integer(values: _Values, key: str, file: str, unit: str) -> int:
+    value, line = values[key]
+    if not value.isdecimal():
+        hint = f"specify a number without a suffix, in {unit}"
+        raise ConfigError("must be a non-negative integer", file=file, key=key, line=line, hint=hint)
+    return int(value)
 
 
 def _text(values: _Values, key: str) -> str | None:

@@ -48,10 +48,11 @@ monitor. Two keepers can deadlock if they report at the same time during a failo
 aborts one report after its ``deadlock_timeout`` of 1 s, and the keepers report again a second later.
 """
 
-OUR_DEFAULTS: Final[Mapping[str, int]] = {"mend_fast_forward": 1}
+OUR_DEFAULTS: Final[Mapping[str, int]] = {"mend_fast_forward": 1, "monitor_keepalives": 0}
 """The defaults of the settings that belong to Outlast, not to pg_auto_failover.
 
 ``mend_fast_forward: 0`` disables the workaround for a promotion bug in pg_autoctl (see ``fast_forward_fix.py``).
+``monitor_keepalives: 1`` adds ``FAST_URI`` to the URI with which the keepers connect to the monitor.
 """
 
 FAST: Final[Mapping[str, int]] = {
@@ -111,7 +112,7 @@ def pace(spec: ClusterSpec) -> dict[str, int]:
         **MONITOR_DEFAULTS,
         **KEEPER_DEFAULTS,
         **OUR_DEFAULTS,
-        **(FAST if spec.profile == "fast" else {}),
+        **({**FAST, "monitor_keepalives": 1} if spec.profile == "fast" else {}),
         **own,
     }
 
@@ -310,6 +311,6 @@ def monitor_hba_lines(spec: ClusterSpec) -> list[str]:
 
 def monitor_uri(spec: ClusterSpec) -> str:
     """Return the URI with which keepers connect to the monitor. The password comes from ``PGPASSFILE``."""
-    more = FAST_URI if spec.profile == "fast" else ""
+    more = FAST_URI if pace(spec)["monitor_keepalives"] else ""
     mode = "verify-full" if spec.tls else "disable"
     return f"postgres://{MONITOR_USER}@{monitor(spec).address}:5432/{MONITOR_DATABASE}?sslmode={mode}{more}"
