@@ -14,12 +14,13 @@ from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.config.tour import Steering
 from outlast._internal.lab.interfaces.assessment import FailureMode, Remedy
 from outlast._internal.postgres.failures.standard import START_S, FailureCatalog, step
-from outlast._internal.postgres.remedies import RemedyCatalog
+from outlast._internal.postgres.remedies import RemedyCatalog, together
 from outlast._internal.postgres.replication_mode import ReplicationMode, stated_mode
 from outlast._internal.results.history.assessment import FindingKind, UntestedItem
 from outlast._internal.systems.pg_auto_failover import settings
 
 _CANDIDATE_BEHIND: Final = "candidate-behind"
+_SENDER_TIMEOUT_MIN_S: Final = 5
 _FURTHER_FAILURES: Final = (
     "standby-then-primary",
     "stale-node-boots-first",
@@ -123,27 +124,42 @@ class KeeperRemedies(RemedyCatalog):
         yield from ()
 
     def fences(self) -> Iterator[Remedy]:
-        """Yield a remedy that makes an isolated primary demote itself sooner.
+        """Yield remedies that stop an isolated primary, with a faster failover if the RTO needs that too."""
+        failover_s = settings.outage_model(self.spec).outage_s - settings.MARGIN_S
+        if failover_s >= (self.target_s() or math.inf):
+            return self.faster_failover()
+        return self._self_demotion()
 
-        The remedy shortens ``wal_sender_timeout``, because pg_autoctl demotes its primary only after the standbys'
-        connections have timed out.
+    def _self_demotion(self) -> Iterator[Remedy]:
+        """Yield a remedy that makes an isolated primary demote itself in time, unless it already does.
+
+        Its keeper must first notice that the monitor is gone. The standbys' connections must then time out, and
+        ``network_partition_timeout`` runs from there. See ``settings.FAST_URI`` and ``settings.FAST_PARAMETERS``.
         """
-        wait_s = min(
-            settings.pace(self.spec)["network_partition_timeout"], max(2, int((self.target_s() or 50) / 5))
-        )
+        target_s, now = self.target_s() or 50, settings.pace(self.spec)
+        sender_s = max(_SENDER_TIMEOUT_MIN_S, min(10, int(target_s / 3)))
+        partition_s = max(2, int(target_s / 10))
+        changes: dict[str, int | str] = {}
+        cost = "A primary that reaches neither a standby nor the monitor stops, even if no standby can replace it."
+        if not now["monitor_keepalives"]:
+            changes["pg_auto_failover.monitor_keepalives"] = 1
+        if partition_s < now["network_partition_timeout"]:
+            changes["pg_auto_failover.network_partition_timeout"] = partition_s
         # pg_autoctl replaces PostgreSQL's default with 30 s (primary_standby.c).
-        if not 0 < self._amount("wal_sender_timeout", "30s", "ms") <= 10_000:
-            yield Remedy(
-                {
-                    "postgresql.parameters.wal_sender_timeout": "10s",
-                    "pg_auto_failover.network_partition_timeout": wait_s,
-                },
-                "A standby, backup or logical subscriber that is unresponsive for 10 s is disconnected. A primary that "
-                "then reaches neither a standby nor the monitor stops after network_partition_timeout.",
-            )
+        default = settings.node_parameters(self.spec).get("wal_sender_timeout", "30s")
+        if not _SENDER_TIMEOUT_MIN_S <= self._amount("wal_sender_timeout", default, "ms") / 1000 <= sender_s:
+            changes["postgresql.parameters.wal_sender_timeout"] = f"{sender_s}s"
+            cost += f" A standby, backup or logical subscriber that is unresponsive for {sender_s} s is disconnected."
+        if changes:
+            yield Remedy(changes, cost)
 
     def faster_failover(self) -> Iterator[Remedy]:
-        """Yield remedies with shorter timeouts, which split the RTO between failure detection and demotion."""
+        """Yield remedies that replace a primary sooner. An isolated primary must then also stop sooner."""
+        for timeouts in self._shorter_timeouts():
+            yield together(timeouts, *self._self_demotion())
+
+    def _shorter_timeouts(self) -> Iterator[Remedy]:
+        """Yield timeouts for the monitor, which split the RTO between failure detection and demotion."""
         target_s, now = self.target_s(), settings.pace(self.spec)
         if target_s is None:
             return
@@ -152,7 +168,6 @@ class KeeperRemedies(RemedyCatalog):
             wanted = {
                 "node_considered_unhealthy_timeout": detect_ms,
                 "primary_demote_timeout": max(1000, int(available_s * 0.4) * 1000),
-                "network_partition_timeout": max(2, detect_ms // 1000),
                 # A health check and all its retries must fit within ``detect_ms``.
                 **dict.fromkeys(
                     ("health_check_period", "health_check_timeout", "health_check_retry_delay"),
@@ -165,7 +180,10 @@ class KeeperRemedies(RemedyCatalog):
                 "is replaced, and it has less time to shut down before the new primary starts. With asynchronous "
                 "replication, that risks a split brain and lost commits."
             )
-            yield Remedy(lowered, cost)
+            if self.mode.is_synchronous and not settings.number_sync_standbys(self.spec):
+                cost += " Replication becomes asynchronous if all standbys stall for as long."
+            if lowered:
+                yield Remedy(lowered, cost)
 
     def faster_standby_loss(self) -> Iterator[Remedy]:
         """Yield remedies for commits that stall after a standby is lost. They are the same as for a slow failover.
