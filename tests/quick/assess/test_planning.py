@@ -88,7 +88,7 @@ def test_the_api_tells_a_stated_budget_from_the_default(monkeypatch, stated, bud
         (NODES % "privileged: false", True),
         (NODES % "privileged: true", False),
         (NODES % "network_mode: host", False),
-        ("services:\n  a: {image: citusdata/pg_auto_failover, command: pg_autoctl create monitor}\n", False),
+        ("services:\n  a: {image: citusdata/pg_auto_failover, command: pg_autoctl create monitor}\n", True),
     ],
 )
 def test_a_hint_names_compose_only_for_a_project_that_it_accepts(project, expected):

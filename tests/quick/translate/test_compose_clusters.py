@@ -297,6 +297,14 @@ def test_a_job_that_sets_number_sync_standbys_is_followed(tmp_path: Path) -> Non
     assert (len(spec.nodes), spec.sync, spec.sync_standbys) == (4, "quorum", 2)
 
 
+def test_a_variable_that_sets_an_option_is_not_a_difference(tmp_path: Path) -> None:
+    options = "--candidate-priority $$RANK --run, environment: {RANK: 70, OTHER: 70}"
+    spec = project(tmp_path, keepers("", "HERE").replace("HERE --run", options)).spec
+    assert spec.nodes[1].priority == 70
+    unused = [item.yours for item in spec.differences if ".environment." in item.yours]
+    assert unused == ["services.n1.environment.OTHER"]
+
+
 def test_each_formation_is_a_cluster(tmp_path: Path) -> None:
     services = keepers("", "", "--formation b", "--formation b")
     with pytest.raises(ConfigError, match="default, b"):

@@ -24,7 +24,6 @@ from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.errors import ClusterError, ConfigError
 from outlast._internal.base.files import write_atomic
 from outlast._internal.base.lab_differences import LabDifference
-from outlast._internal.deployment.formats.values import connection_options
 from outlast._internal.lab.clusters.lookup import lab_folder
 from outlast._internal.lab.interfaces import credentials
 from outlast._internal.lab.interfaces.registry import system
@@ -191,11 +190,11 @@ def _monitor_login(found: JoinedCluster) -> dict[str, str]:
     for member in found.members:
         if (monitor := found.autoctl.get(member.host)) and monitor.is_monitor:
             keeper = found.autoctl[found.members[0].host]
-            stated = connection_options(keeper.monitor_uri)
+            stated = conninfo_to_dict(keeper.monitor_uri)
             login = {"host": member.address, "port": str(monitor.port), "user": "autoctl_node"}
             if password := found.members[0].environment.get("PGPASSWORD"):
                 login["password"] = password
-            return login | {key: stated[key] for key in stated.keys() & _LOGIN_KEYS}
+            return login | {key: str(stated[key]) for key in stated.keys() & _LOGIN_KEYS}
     return {}
 
 
