@@ -13,7 +13,9 @@ options=(--hostname "$name" --auth scram-sha-256 --ssl-self-signed --pgctl /usr/
 if [ "$name" = monitor ]; then
   as_postgres pg_autoctl create monitor "${options[@]}"
 else
-  PGPASSWORD=$REPLICATION_PASSWORD as_postgres pg_autoctl create postgres "${options[@]}" --name "$name" --dbname shop \
+  # Before a base backup, pg_autoctl logs in without replication.password.
+  install -o postgres -g postgres -m 600 /dev/stdin ~postgres/.pgpass <<< "*:*:*:pgautofailover_replicator:$REPLICATION_PASSWORD"
+  as_postgres pg_autoctl create postgres "${options[@]}" --name "$name" --dbname shop \
     --monitor "postgres://autoctl_node:$MONITOR_PASSWORD@monitor:5432/pg_auto_failover?sslmode=require"
   as_postgres pg_autoctl config set replication.password "$REPLICATION_PASSWORD" > /dev/null
   as_postgres pg_autoctl config set timeout.network_partition_timeout 10
@@ -22,7 +24,11 @@ if [ "$name" = monitor ] || [ "$name" = db1 ]; then
   # pg_autoctl takes a quarter of the memory, which these machines share. The standbys copy db1's files.
   echo 'shared_buffers = 128MB' >> $PGDATA/postgresql.conf
 fi
-[ "$name" != db1 ] || echo 'hostssl shop all 192.0.2.0/24 scram-sha-256' >> $PGDATA/pg_hba.conf
+# pg_rewind uses the database postgres, which pg_autoctl's own rules do not cover.
+[ "$name" != db1 ] || cat >> $PGDATA/pg_hba.conf <<'END'
+hostssl shop all 192.0.2.0/24 scram-sha-256
+hostssl postgres pgautofailover_replicator 192.0.2.0/24 scram-sha-256
+END
 
 as_postgres pg_autoctl -q show systemd > /etc/systemd/system/pgautofailover.service
 systemctl daemon-reload

@@ -133,12 +133,7 @@ def _connections(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator
             yield FactProblem("port-blocked", host.name, words)
     for name, address in host.misresolved_names.items():
         yield FactProblem("name-misresolved", host.name, {"name": name, "address": address})
-    for login in host.logins:
-        if login.error:
-            words = {"other": login.host, "role": login.role, "purpose": login.purpose, "error": login.error}
-            yield FactProblem(
-                "rewind-refused" if login.purpose == "rewind" else "login-refused", host.name, words
-            )
+    yield from _logins(host)
     quorum = host.quorum
     if not quorum:
         return
@@ -147,6 +142,19 @@ def _connections(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator
         yield FactProblem("dcs-members-down", host.name, counts)
     for alarm in quorum.alarms:
         yield FactProblem("dcs-alarm", host.name, {"alarm": alarm})
+
+
+def _logins(host: ObservedHost) -> Iterator[FactProblem]:
+    refused = [login for login in host.logins if login.error]
+    without_rewind = {login.host for login in refused if login.purpose == "rewind"}
+    for login in refused:
+        words = {"other": login.host, "role": login.role, "purpose": login.purpose, "error": login.error}
+        if login.purpose == "rewind":
+            yield FactProblem("rewind-refused", host.name, words)
+        elif login.purpose != "rebuild":
+            yield FactProblem("login-refused", host.name, words)
+        elif login.host in without_rewind:
+            yield FactProblem("rejoin-refused", host.name, words)
 
 
 def _manager(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, Final, Literal
+from typing import Any, Final
 
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.deployment.facts.clients import HTTP_GET, parsed, patroni_login, psql
-from outlast._internal.deployment.facts.model import ManagerFact, QuorumFact
+from outlast._internal.deployment.facts.model import LoginPurpose, ManagerFact, QuorumFact
 from outlast._internal.deployment.facts.services import LiveHost, LiveService
 from outlast._internal.deployment.formats.etcd import SWITCHES, is_configuration_file, variable_name
 from outlast._internal.deployment.formats.options import parse_flags
@@ -43,7 +43,7 @@ class PeerLogin:
     """
 
     service: LiveService
-    purpose: Literal["replication", "rewind", "repmgr", "monitoring"]
+    purpose: LoginPurpose
     options: Mapping[str, str]
 
 

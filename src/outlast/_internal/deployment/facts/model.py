@@ -24,6 +24,8 @@ LOCAL_SOCKET: Final = "local"
 ROLE_ATTRIBUTES: Final = ("SUPERUSER", "INHERIT", "LOGIN", "REPLICATION")
 DATABASES_LISTED_MAX: Final = 100
 
+LoginPurpose = Literal["replication", "rewind", "rebuild", "repmgr", "monitoring"]
+
 UnitState = Literal["running", "stopped", "failed", "exited", "skipped"]
 """The state of a systemd unit.
 
@@ -141,7 +143,7 @@ class LoginFact:
     """
 
     host: str
-    purpose: Literal["replication", "rewind", "repmgr", "monitoring"]
+    purpose: LoginPurpose
     role: str
     error: str = ""
 

@@ -91,7 +91,8 @@ async def observe_autoctl(host: LiveHost, autoctl: LiveService) -> ManagerAnswer
         scope=_text(node, "scope"),
         other_scopes=sorted({_text(row, "scope") for row in nodes if row not in group}),
     )
-    answer.logins += [_replication_login(autoctl, row) for row in group]
+    for row in group:
+        answer.logins += _peer_logins(autoctl, row)
     return answer
 
 
@@ -99,16 +100,21 @@ def _text(node: dict[str, Any], column: str) -> str:
     return printable(str(node.get(column)))
 
 
-def _replication_login(keeper: LiveService, other: dict[str, Any]) -> PeerLogin:
-    """Return the login with which a node would follow another. Source: prepare_primary_conninfo in pgctl.c."""
+def _peer_logins(keeper: LiveService, other: dict[str, Any]) -> list[PeerLogin]:
+    """Return the logins with which a node would follow another, be rewound from it, and begin to copy it.
+
+    The last one lacks ``replication.password``. Sources: pg_rewind in pgctl.c, and upstream_has_replication_slot.
+    """
     config = keeper.autoctl_config
-    options = {option: config[key].text for option, key in _TLS_OPTIONS.items() if config[key].text}
-    options |= {
+    login = {option: config[key].text for option, key in _TLS_OPTIONS.items() if config[key].text}
+    login |= {
         "host": _text(other, "nodehost"),
         "port": _text(other, "nodeport"),
         "user": "pgautofailover_replicator",
-        "password": config["replication.password"].text,
-        "dbname": "replication",
-        "replication": "true",
     }
-    return PeerLogin(keeper, "replication", options)
+    with_password = login | {"password": config["replication.password"].text}
+    return [
+        PeerLogin(keeper, "replication", with_password | {"dbname": "replication", "replication": "true"}),
+        PeerLogin(keeper, "rewind", with_password | {"dbname": "postgres"}),
+        PeerLogin(keeper, "rebuild", login | {"dbname": config["postgresql.dbname"].text or "postgres"}),
+    ]

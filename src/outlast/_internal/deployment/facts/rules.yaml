@@ -144,6 +144,14 @@ rewind-refused:
   summary: "{host} cannot log in to {other} as {role} for pg_rewind: {error}"
   consequence: As a former primary, {host} cannot be rewound to follow {other}.
   correction: Correct the password on {host}, the role (such as its VALID UNTIL), or pg_hba.conf on {other}.
+rejoin-refused:
+  title: pg_autoctl can neither rewind nor rebuild a node
+  severity: error
+  summary: "{host} cannot log in to {other} as {role} for pg_rewind, nor before a base backup: {error}"
+  consequence: As a former primary, {host} never rejoins.
+  correction: >-
+    Admit {role} to the database postgres in pg_hba.conf on {other}. Also put its password in ~postgres/.pgpass on {host},
+    because pg_autoctl does not use replication.password before a base backup.
 dcs-members-down:
   title: Members of etcd are down
   severity: error
