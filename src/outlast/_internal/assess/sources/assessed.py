@@ -114,6 +114,13 @@ def _translated(
     found: UserClusters, chosen: UserCluster, options: ImportOptions, format_: str | None
 ) -> AssessedCluster:
     """Translate the files of the chosen cluster, and no others that its directory may hold. Raises ConfigError."""
+    for member in chosen.members:
+        is_in_compose = chosen.loose and chosen.loose.has("compose")
+        if member.file.kind == "pg_autoctl" and not (
+            is_in_compose or (options.system and _files_to_translate(chosen))
+        ):
+            hint = "run the files as written, or use the preset: outlast assess pg_auto_failover"
+            raise ConfigError("pg_autoctl.cfg cannot be translated", file=member.file.path, hint=hint)
     sources = list(found.arguments)
     named = [source for source in sources if not Path(source).is_dir()]
     if len(found.clusters) > 1:

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final, Literal
+from urllib.parse import unquote
 
 from outlast._internal.deployment.formats.conf import AUTO_CONF, with_assignment
 from outlast._internal.deployment.formats.conf_units import as_number
@@ -39,6 +40,7 @@ GENERATED_FILES: Final = ("postgresql-auto-failover.conf", "postgresql-auto-fail
 """The files that pg_autoctl overwrites. postgresql.conf includes them first, so its own lines override theirs."""
 _SET_BY_STATE: Final = ("synchronous_standby_names", "default_transaction_read_only")
 """What pg_autoctl sets with ALTER SYSTEM as a node changes its state. These are not the user's settings."""
+_REPLICATOR: Final = "pgautofailover_replicator"
 _TRANSITIONS_S: Final = 5
 """How long the states of a failover take. Each needs a report, and keepers report once a second."""
 
@@ -94,9 +96,17 @@ class AutoctlNode:
         return self["pg_autoctl.monitor"].text
 
     @property
+    def monitor_login(self) -> dict[str, str]:
+        """The options in ``monitor_uri``, with any user and password."""
+        options = connection_options(self.monitor_uri)
+        if login := re.match(r"postgres(?:ql)?://([^:@/]*):?([^@/]*)@", self.monitor_uri):
+            return {"user": unquote(login[1]), "password": unquote(login[2]), **options}
+        return options
+
+    @property
     def monitor_host(self) -> str:
         """The host in ``monitor_uri``, or ""."""
-        return connection_options(self.monitor_uri).get("host", "")
+        return self.monitor_login.get("host", "")
 
     @cached_property
     def server(self) -> ServerFiles:
@@ -169,11 +179,11 @@ class AutoctlNode:
             yield "the state transitions", _TRANSITIONS_S
 
     def database_node(self, formation: FormationSettings, addresses: AddressBook) -> DatabaseNode:
-        """Return the model of a data node's PostgreSQL server."""
-        # Unless it was told to skip that, pg_autoctl adds the pg_hba.conf lines that its nodes need.
-        logins = {}
+        """Return the model of the node's PostgreSQL server."""
+        # Without --skip-pg-hba, pg_autoctl adds pg_hba.conf lines for replication. It adds none for pg_rewind.
+        logins = {"rewind": ("postgres", _REPLICATOR)}
         if self["postgresql.auth_method"].text == "skip":
-            logins["replication"] = ("replication", "pgautofailover_replicator")
+            logins["replication"] = ("replication", _REPLICATOR)
         return DatabaseNode(
             name=self.name,
             host=addresses.machine(self.hostname),

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from functools import cached_property, partial
-from typing import Any
+from typing import Any, Final
 
 from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.formats.conf_units import as_number
 from outlast._internal.deployment.formats.formation import with_formation_value
+from outlast._internal.deployment.formats.pg_autoctl import with_autoctl_option
 from outlast._internal.deployment.formats.settings import Edit
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
@@ -16,6 +18,10 @@ from outlast._internal.postgres.deployed.editor import DeployedEditor
 from outlast._internal.postgres.deployed.servers import DeployedServerEditor
 from outlast._internal.postgres.editing.editor import SettingsChange
 from outlast._internal.systems.pg_auto_failover.editing import AutoctlEditor
+from outlast._internal.systems.pg_auto_failover.settings import FAST_URI
+
+_PROMPT_S: Final = 10
+"""The longest TCP timeouts in a monitor's URI that count as ``monitor_keepalives``."""
 
 
 class DeployedAutoFailover(DeployedCluster):
@@ -44,6 +50,8 @@ class DeployedAutoFailover(DeployedCluster):
         """Return the timeouts of the monitor and of a node. The user's hosts lack the ready-made lab's workaround."""
         monitor = self.deployment.monitor
         timeouts = (monitor.timeouts if monitor else {}) | self._keepers[host].timeouts
+        if _has_keepalives(self._keepers[host]):
+            timeouts["monitor_keepalives"] = 1
         return {"pg_auto_failover": {**timeouts, "mend_fast_forward": 0}}
 
     def sync_keys(self, host: str) -> dict[str, Any]:
@@ -74,6 +82,14 @@ class _AutoctlFilesEditor(DeployedEditor, AutoctlEditor):
             for node in self._deployment.autoctl_nodes:
                 if key in node.timeouts:
                     yield node.timeout_edit(key, value)
+                elif (
+                    key == "monitor_keepalives"
+                    and value
+                    and not node.is_monitor
+                    and not _has_keepalives(node)
+                ):
+                    at = node["pg_autoctl.monitor"]
+                    yield at.file, partial(with_autoctl_option, key=at.key, value=_with_keepalives(at.text))
         for setting, owner, value in self._formation_values(change):
             at = self._deployment.formation.at(setting, owner)
             yield at.file, partial(with_formation_value, at=at, value=value)
@@ -81,3 +97,16 @@ class _AutoctlFilesEditor(DeployedEditor, AutoctlEditor):
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Return the commands that make the same change in the running cluster."""
         return self.steps(change)
+
+
+def _has_keepalives(node: AutoctlNode) -> bool:
+    timeout_ms = as_number(node.monitor_login.get("tcp_user_timeout")) or 0
+    idle_s = as_number(node.monitor_login.get("keepalives_idle")) or 0
+    return 0 < timeout_ms / 1000 <= _PROMPT_S and 0 < idle_s <= _PROMPT_S
+
+
+def _with_keepalives(uri: str) -> str:
+    """Append the options to a connection string in either form. libpq uses an option's last value."""
+    if "://" not in uri:
+        return uri + FAST_URI.replace("&", " ")
+    return uri + (FAST_URI if "?" in uri else FAST_URI.replace("&", "?", 1))

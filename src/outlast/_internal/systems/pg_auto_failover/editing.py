@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from outlast._internal.deployment.formats.formation import PRIORITY, QUORUM, SYNC_STANDBYS, set_arguments
 from outlast._internal.deployment.pg_autoctl_values import KEEPER_DEFAULTS, MONITOR_DEFAULTS
-from outlast._internal.postgres.editing.editor import ConfigEditor, SettingsChange
+from outlast._internal.postgres.editing.editor import ConfigEditor, SettingsChange, untested
 from outlast._internal.systems.pg_auto_failover import settings
 
 
@@ -49,6 +49,12 @@ class AutoctlEditor(ConfigEditor):
                 0 if new_s < old_s else len(steps),
                 f"On every node, run: {' '.join(commands)} pg_autoctl reload",
             )
+        if ("monitor_keepalives", 1) in own:
+            step = (
+                f"On every node, add {settings.FAST_URI.lstrip('&')} to the options of the monitor's URI in "
+                "pg_autoctl.cfg, and run pg_autoctl reload."
+            )
+            steps.insert(0, untested(step))
         return steps
 
     def _formation_values(self, change: SettingsChange) -> Iterator[tuple[str, str, int]]:

@@ -18,6 +18,7 @@ from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.etcd import member_of
 from outlast._internal.deployment.model.keepalived import keepalived_of
+from outlast._internal.deployment.model.pg_auto_failover import GENERATED_FILES
 from outlast._internal.deployment.services import services_of, with_units
 from outlast._internal.places.as_written.differences.haproxy_gaps import (
     fit_connections,
@@ -150,6 +151,7 @@ def _note_references(stack: Stack, host: StackHost, file: HostFile, known: set[s
                     differ(f"no host is {name}", NO_ANSWER)
         if (
             (included := _INCLUDE.match(line))
+            and included[1] not in GENERATED_FILES
             and not host.matching(f"*{included[1]}")
             and not _exists(host, included[1])
         ):

@@ -21,7 +21,7 @@ def keeper_steps(before: Stack, after: Stack, edits: Sequence[FileEdit]) -> tupl
     """Return the steps that edit pg_autoctl.cfg: those to run before the monitor's change, and those after it.
 
     An isolated primary must demote itself before the monitor replaces it, even halfway through the steps. So a node
-    comes first if its ``network_partition_timeout`` gets shorter.
+    comes first unless its ``network_partition_timeout`` gets longer.
     """
     key = "network_partition_timeout"
     new_s = {node.name: node.timeouts[key] for node in Deployment.of(after).keepers}
@@ -30,7 +30,7 @@ def keeper_steps(before: Stack, after: Stack, edits: Sequence[FileEdit]) -> tupl
     for node in Deployment.of(before).keepers:
         for edit in edits:
             if (edit.host.name, edit.stack_path) == (node.settings.host, node.service.config):
-                commands = early if new_s[node.name] < node.timeouts[key] else late
+                commands = early if new_s[node.name] <= node.timeouts[key] else late
                 check = _autoctl(node, "config", "get", f"timeout.{key}")
                 commands[edit.host.name] = [*edit_command(edit, check), _reload(node)]
     text = "Edit pg_autoctl.cfg, and reload pg_autoctl."

@@ -146,7 +146,8 @@ def check_replication_login(deployment: Deployment) -> Iterator[Problem]:
     title="pg_hba refuses pg_rewind",
     severity="error",
     summary="pg_hba does not admit {user} to the database {database} from {node} ({host})",
-    consequence="pg_rewind cannot connect, so {node} does not rejoin once it has diverged.",
+    consequence="pg_rewind cannot connect, so {node} {outcome} once it has diverged.",
+    usual_words={"outcome": "does not rejoin"},
     correction="Add a rule for that login, before any rule that rejects it.",
     source="PostgreSQL manual, pg_rewind, --source-server",
     example=RuleExample(
@@ -160,7 +161,14 @@ def check_replication_login(deployment: Deployment) -> Iterator[Problem]:
 )
 def check_rewind_login(deployment: Deployment) -> Iterator[Problem]:
     """Report pg_hba rules that refuse pg_rewind, which makes an ordinary connection to the new primary."""
-    return _refused_logins(deployment, "rewind")
+    problems = _refused_logins(deployment, "rewind")
+    if not deployment.keepers:
+        yield from problems
+        return
+    # pg_autoctl falls back to a base backup, so these are only warnings.
+    for problem in problems:
+        words = {**problem.words, "outcome": "needs a full base backup"}
+        yield Problem(problem.at, words, problem.fix, is_certain=False)
 
 
 @ReviewRule(
@@ -181,8 +189,19 @@ def check_rewind_login(deployment: Deployment) -> Iterator[Problem]:
     duty=FOLLOWS,
 )
 def check_manager_login(deployment: Deployment) -> Iterator[Problem]:
-    """Report pg_hba rules that refuse the manager, such as repmgrd, when it connects to the other nodes."""
-    return _refused_logins(deployment, "manager")
+    """Report pg_hba rules that refuse the manager, such as repmgrd, when it connects to the other nodes or its monitor."""
+    yield from _refused_logins(deployment, "manager")
+    if not deployment.monitor or _may_be_extended(deployment.monitor.server.hba, deployment):
+        return
+    monitor = deployment.monitor.database_node(deployment.formation, deployment.addresses)
+    for node in deployment.keepers:
+        host = deployment.addresses.machine(node.hostname)
+        database, user = "pg_auto_failover", node.monitor_login.get("user", "")
+        if host not in ("", monitor.host) and (
+            refused := refusal(monitor, (database, user), host, deployment.addresses)
+        ):
+            words = {"node": node.name, "host": host, "database": database, "user": user or "its user"}
+            yield Problem(refused[0], words, refused[1])
 
 
 @ReviewRule(

@@ -1,0 +1,93 @@
+"""Reading, reviewing and patching the files of a pg_auto_failover cluster."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+from formation_files import CONFIG, DATA, NODES, write_formation
+
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.pg_autoctl import read_autoctl_config, with_autoctl_option
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.stack.clusters import find_clusters
+from outlast._internal.places.as_written.reading.reader import describe, read_stack
+from outlast._internal.places.as_written.remedies.setting_edits import setting_changes
+from outlast._internal.review.files import review_files
+from outlast.sdk import ClusterSpec
+
+SETTINGS = "pg_autoctl-settings.json"
+
+
+@pytest.fixture(autouse=True)
+def _in_formation(tmp_path, monkeypatch):
+    write_formation(tmp_path)
+    monkeypatch.chdir(tmp_path)
+
+
+def edit(file, old, new):
+    Path(file).write_text(Path(file).read_text().replace(old, new))
+
+
+@pytest.mark.parametrize("text", ["[ssl]", "[timeout]\n;a = 1\n", "[Timeout]\nA=1\na=2\n[timeout]\na=3\n"])
+def test_an_edit_changes_the_line_that_pg_autoctl_reads(text):
+    at = read_autoctl_config(Source("", with_autoctl_option(text, "timeout.a", 7)))["timeout.a"]
+    assert (at.text, at.line) == ("7", 4 if text == "[ssl]" else 2)
+
+
+def test_loose_files_reach_their_own_hosts():
+    Path("hosts").unlink()
+    deployment = Deployment.of(read_stack(["."]))
+    assert deployment.monitor.timeouts["health_check_period"] == 1000
+    assert list(deployment.formation.listed_nodes) == list(NODES.values())
+    assert [node.parameters.root.file for node in deployment.nodes] == [
+        f"{host}/{DATA}/postgresql.conf" for host in NODES
+    ]
+
+
+def test_each_formation_is_a_cluster_with_the_shared_monitor():
+    edit(f"db3/{CONFIG}", "default", "other")
+    assert [host.name for host in find_clusters(["."]).chosen("other").read().hosts] == ["db3", "mon"]
+
+
+@pytest.mark.parametrize(
+    ("spoil", "reason"),
+    [
+        (lambda: shutil.rmtree("mon"), "no host runs this monitor"),
+        (lambda: shutil.rmtree("db3"), "has the node node_3"),
+        (lambda: edit(f"db2/{CONFIG}", "standalone", "worker"), "Citus"),
+        (lambda: edit(f"db2/{CONFIG}", "= 20", "= 20s"), "must be an integer"),
+        (lambda: edit(SETTINGS, "50", "500"), "from 0 to 100"),
+    ],
+)
+def test_an_incomplete_or_invalid_formation_is_refused(spoil, reason):
+    spoil()
+    with pytest.raises(ConfigError, match=reason):
+        read_stack(["."])
+
+
+def test_the_review_reports_only_the_planted_mistakes():
+    edit(f"mon/{DATA}/postgresql.conf", "20GB", "20GB\nfsync = off\nmax_wal_senders = 0")
+    edit(f"mon/{DATA}/pg_hba.conf", "2.0/24", "2.12/31")
+    edit(f"db3/{CONFIG}", "= 20", "= 60")
+    edit(SETTINGS, "true", "false")
+    assert {(item.rule, item.file) for item in review_files(["."])} == {
+        ("fsync", f"mon/{DATA}/postgresql.conf"),
+        ("hba-manager", f"mon/{DATA}/pg_hba.conf"),
+        ("host-differs", f"db3/{CONFIG}"),
+        ("asynchronous", SETTINGS),
+    }
+
+
+def test_a_fix_patches_the_deciding_files_but_no_generated_one():
+    fix = {
+        "nodes.1.priority": 90,
+        "pg_auto_failover.health_check_period": 500,
+        "pg_auto_failover.network_partition_timeout": 5,
+        "postgresql.parameters.wal_sender_timeout": "10s",
+    }
+    assert {change.file for change in setting_changes(ClusterSpec(**describe(["."])), fix)} == {
+        SETTINGS,
+        f"mon/{DATA}/postgresql.auto.conf",
+        *(f"{host}/{file}" for host in NODES for file in (CONFIG, f"{DATA}/postgresql.conf")),
+    }
