@@ -58,6 +58,9 @@ def test_the_commands_and_the_patch_both_shorten_a_slow_failover() -> None:
         compose("down", "--volumes", "--timeout=1")
         compose("up", "--detach")
         assert timeouts() == (demote_ms, fence_s)
+        compose("restart", "db2")
+        uri = compose("exec", "-T", "db2", "pg_autoctl", "config", "get", "pg_autoctl.monitor")
+        assert uri.count("tcp_user_timeout") == 1
     finally:
         compose("down", "--volumes", "--timeout=1")
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import posixpath
 import shlex
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from pydantic import JsonValue
@@ -23,6 +23,7 @@ from outlast._internal.deployment.pg_autoctl_values import KEEPER_DEFAULTS, MONI
 _ATTEMPTS_MAX: Final = 300
 _LOCATIONS: Final = ("PGDATA", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_RUNTIME_DIR", "HOME")
 _FENCE: Final = "timeout.network_partition_timeout"
+_MONITOR_URI: Final = "pg_autoctl.monitor"
 _SYNC_STANDBYS: Final = "formation.number_sync_standbys"
 _DEFAULTS: Final = {**MONITOR_DEFAULTS, **KEEPER_DEFAULTS}
 
@@ -33,8 +34,8 @@ class AutoctlChange:
 
     container: SurveyedContainer
     node: AutoctlNode
-    old: Mapping[str, str]
-    new: Mapping[str, str]
+    old: Mapping[str, str] = field(repr=False)
+    new: Mapping[str, str] = field(repr=False)
 
     def in_project(self, sources: ProjectSources) -> tuple[LineEdits, JsonValue]:
         """Return the edits of the values that the project states, and a hook for the others or None."""
@@ -42,7 +43,11 @@ class AutoctlChange:
         for key, value in self.new.items():
             old = self.old.get(key, "")
             # A file that repeats a default may be unused.
-            is_chosen = "." in key and old not in ("", str(_DEFAULTS.get(key.partition(".")[2])))
+            is_chosen = (
+                "." in key
+                and key != _MONITOR_URI
+                and old not in ("", str(_DEFAULTS.get(key.partition(".")[2])))
+            )
             if is_chosen and (stated := sources.restated(key, old, value, self.container.environment, edits)):
                 edits |= stated
             else:
@@ -68,20 +73,25 @@ class AutoctlChange:
     def _commands(self, keys: Sequence[str]) -> list[list[str]]:
         """Return the shell commands that set `keys`, each as the parts between which a line may break."""
         program = shlex.quote(self.container.programs["pg_autoctl"].argv[0])
-        statements, timeouts, others = [], [], []
+        statements, in_file, others = [], [], []
         for key in keys:
             (scope, _, name), value = key.partition("."), self.new[key]
             if scope == "timeout":
-                timeouts.append([f"{program} config set {key} {value}"])
+                in_file.append([f"{program} config set {key} {value}"])
+            elif key == _MONITOR_URI:  # print only the added options, because the rest may hold a password
+                options = shlex.quote(value[len(self.old[key]) :])
+                in_file.append([f"options={options}"])
+                in_file.append([f"uri=$({program} config get {key})"])
+                in_file.append([f'{program} config set {key} "${{uri%"$options"}}$options" >/dev/null'])
             elif scope in ("node", "formation"):
                 others.append([f"{program} set {scope} {name.replace('_', '-')} {value}"])
             else:
                 statements.append(f"-c {_double_quoted(f'ALTER SYSTEM SET {key} = {_literal(value)}')}")
         commands = [[self._psql(), *statements, '-c "SELECT pg_reload_conf()"']]
-        if (timeouts or others) and (variables := self._variables()):
+        if (in_file or others) and (variables := self._variables()):
             commands.append([shlex.join(["export", *variables])])
-        if timeouts:
-            commands += [*timeouts, [f"{program} reload"]]
+        if in_file:
+            commands += [*in_file, [f"{program} reload"]]
         return [*commands, *others]
 
     def _psql(self) -> str:
@@ -132,6 +142,7 @@ def settings_by_host(deployment: Deployment) -> dict[str, dict[str, str]]:
         scope, formation = "pgautofailover" if node.is_monitor else "timeout", deployment.formation
         values |= {f"{scope}.{name}": str(value) for name, value in node.timeouts.items()}
         if not node.is_monitor:
+            values[_MONITOR_URI] = node.monitor_uri
             values["node.candidate_priority"] = str(formation.priority(node.name))
             values["node.replication_quorum"] = str(formation.is_in_quorum(node.name)).lower()
             values[_SYNC_STANDBYS] = str(formation.number_sync_standbys)

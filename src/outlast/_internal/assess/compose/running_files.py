@@ -47,6 +47,8 @@ _DEFAULT_FILES: Final = {
 }
 _BESIDE_THE_FILE: Final = ("pg_hba.conf", "conf.d/*.conf", "pool_hba.conf", "pool_passwd", "pgpool_node_id")
 _NAMED_FILE: Final = re.compile(r"(?m)^[^#;\n]*?(/[\w./-]+\.(?:conf|cfg|ini|txt|sh|py))\b")
+_OF_AUTOCTL: Final = re.compile(r"PATH|HOME|XDG_\w+|PG[A-Z]+|PGCONNECT_TIMEOUT|(PGBACKREST|WALG|AWS)_\w+")
+"""The variables that matter once a node exists. Those that only created it would make all nodes seem to differ."""
 _RESTART: Final = {"always": "always", "unless-stopped": "always", "on-failure": "on-failure"}
 
 
@@ -174,7 +176,8 @@ async def _autoctl_files(
     files = await control.read(container.name, escape(config_path(home, server.directory)), *patterns)
     named = [path for text in files.values() for path in _NAMED_FILE.findall(text)]
     files |= _configuration(await control.read(container.name, *named))
-    files |= _unit_files(container, "pg_autoctl", ["run", "--pgdata", server.directory], variables)
+    used = {name: value for name, value in variables.items() if _OF_AUTOCTL.fullmatch(name)}
+    files |= _unit_files(container, "pg_autoctl", ["run", "--pgdata", server.directory], used)
     accounts = "".join((await control.read(container.name, "/etc/passwd")).values())
     if account := re.search(rf"(?m)^([\w.-]+):[^:]*:{server.user.partition(':')[0]}:", accounts):
         files[f"{UNITS}/pg_autoctl.service"] += f"User={account[1]}\n"

@@ -69,7 +69,7 @@ class KeeperFailures(FailureCatalog):
                 self.replaced(
                     _CANDIDATE_BEHIND,
                     "The primary loses power while the preferred standby lags",
-                    step("net_blackhole", preferred, 5, peers=primary, direction="both"),
+                    step("net_partition", preferred, 5, peers=primary),
                     step("host_power_off", "primary", "after_failover", START_S + 2),
                 )
             )
