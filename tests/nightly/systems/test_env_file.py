@@ -82,3 +82,33 @@ def test_the_shipped_env_files_take_effect(name, user, patients, network, tmp_pa
             psycopg.connect(host="127.0.0.1", port=port, user=HEALTH_USER, dbname="postgres")
     finally:
         assert outlast("down", "--json").json["residue"] == []
+
+
+@needs("pg_autoctl")
+@pytest.mark.alone
+@pytest.mark.timeout(600)
+def test_with_a_shipped_env_file_a_failover_takes_under_30_s(tmp_path):
+    env = Path(__file__).parents[3] / "examples/.env.prod"
+    up = outlast(
+        "up",
+        "pg_auto_failover",
+        "--env-file",
+        str(env),
+        "--name=clinic",
+        "--set=services=[]",
+        "--set=ports={}",
+    )
+    assert up.code == 0, up.err
+    try:
+        for fault in (
+            "fault: net_partition, heal: 35s, params: {kind: isolate, clients: none}",
+            "fault: host_power_off, heal: after_failover",
+            "fault: process_stop, heal: after_failover, params: {process: manager}",
+        ):
+            step = f"timeline.0={{at: 2s, on: primary, {fault}}}"
+            done = outlast(
+                "drill", "primary-partition", "--lab=clinic", "--set", step, "--set=checks.outage_s=30"
+            )
+            assert done.code == 0, done.out + done.err
+    finally:
+        assert outlast("down", "--json").json["residue"] == []

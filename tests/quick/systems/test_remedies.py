@@ -95,6 +95,16 @@ def test_the_first_remedy_fits_the_finding(
     assert first(load_cluster(cluster[0], cluster[1:]), failure, kind) == settings
 
 
+def test_pg_auto_failover_gets_one_fix_for_a_lost_and_an_isolated_primary() -> None:
+    spec = load_cluster("pg_auto_failover")
+    fix = first(spec, "primary-partition", SLOW, rto_s=30, causes=("not-fenced-isolated",))
+
+    assert fix == first(spec, "primary-power-off", SLOW, rto_s=30)
+    assert fix["pg_auto_failover.monitor_keepalives"] == 1
+    assert fix["pg_auto_failover.network_partition_timeout"] == 3
+    assert fix["postgresql.parameters.wal_sender_timeout"] == "10s"
+
+
 @pytest.mark.parametrize(
     ("preset", "rto_s"), [("patroni", 30), ("pg_auto_failover", 30), ("repmgr", 40), ("pgpool", 18)]
 )

@@ -7,8 +7,11 @@ import pytest
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.config.formats.env import parse_env
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.systems.pg_auto_failover.compose import parts
 from outlast._internal.systems.pg_auto_failover.envfile import EnvSettings, load_env_file
+from outlast._internal.systems.pg_auto_failover.settings import FAST_URI, outage_model
 
+EXAMPLES = Path(__file__).parents[4] / "examples"
 PROFILE = """\
 # the test profile
 LOAD_SCHEMA=true
@@ -57,6 +60,25 @@ def test_pg_autoctl_timeouts_take_effect(tmp_path):
     assert spec.pg_auto_failover == {"health_check_period": 2000, "primary_demote_timeout": 9000}
     with pytest.raises(ConfigError, match="uses patroni"):
         load(tmp_path, told).applied_to(load_cluster("patroni"))
+
+
+@pytest.mark.parametrize("name", [".env.test", ".env.prod"])
+def test_the_shipped_files_leave_a_margin_below_30_s_and_are_exported(name):
+    spec = load_env_file(EXAMPLES / name).applied_to(load_cluster("pg_auto_failover"))
+    assert outage_model(spec).outage_s == 25
+    exported = repr(parts(spec, {}))
+    assert "pgautofailover.primary_demote_timeout = 8000" in exported
+    assert "timeout.network_partition_timeout 3" in exported
+    assert "10000ms" in exported
+    assert FAST_URI in exported
+
+
+def test_set_overrides_the_timeouts_of_an_env_file():
+    sets = ["pg_auto_failover={primary_demote_timeout: 5000}", "postgresql.parameters.wal_sender_timeout=7s"]
+    env = load_env_file(EXAMPLES / ".env.test").without_timeouts_in(sets)
+    spec = env.applied_to(load_cluster("pg_auto_failover", sets))
+    assert outage_model(spec).outage_s == 22
+    assert spec.postgresql.parameters["wal_sender_timeout"] == "7s"
 
 
 def test_the_schema_can_be_left_out_or_asked_for(tmp_path):
@@ -113,6 +135,7 @@ def test_a_value_is_read_as_a_shell_would_without_expanding_it(line, value):
         ('APP_PASSWORD="hunter2\\n"', "APP_PASSWORD", 1, "control character"),
         ("APP_USER=hunter2 2", "APP_USER", 1, "is not a valid name"),
         ("LOAD_SCHEMA=hunter2", "LOAD_SCHEMA", 1, "true or false"),
+        ("PG_WAL_SENDER_TIMEOUT=hunter2", "PG_WAL_SENDER_TIMEOUT", 1, "non-negative integer"),
         ("PG_HBA_CIDR=hunter2", "PG_HBA_CIDR", 1, "must be a network"),
     ],
 )

@@ -122,6 +122,7 @@ recorded:
   pg_autoctl:
     - "138 ERROR Failed to query monitor to see if node id 1 has been dropped already"
     - "7 ERROR Failed to get the goal state from the monitor"
+    - "7 INFO  Failed to contact the monitor or standby in 5 seconds, at 2 seconds we shut down PostgreSQL to prevent split brain issues"
     - "7 WARN  Checking for network partitions..."
   pgbouncer:
     - '[4306] WARNING server login failed: FATAL password authentication failed for user "postgres"'
@@ -214,6 +215,9 @@ recorded:
 # Lines that were not recorded. Each is a format string from the program's source or binary, with made-up values.
 # Replace one when a run shows it.
 from_source:
+  pg_autoctl:
+    - "ERROR Failed to become standby server, see above for details"
+    - "fe_sendauth: no password supplied"
   etcd: # etcd 3.4, with the text of ENOSPC
     - "FATAL: failed to save Raft hard state and entries write member/wal/0000000000000000-0000000000000000.wal: no space left on device"
   client: # etcd 3.4, PostgreSQL 15 and psycopg

@@ -2,10 +2,12 @@
 # results/checkers/causes/rules.py.
 # Source of the messages: pg_auto_failover, group_state_machine.c and service_keeper.c.
 changes:
+  failover-from-wait-primary: [sync]
   lag-limit: [promote_wal_log_threshold]
   monitor-timeouts: [node_considered_unhealthy_timeout, primary_demote_timeout]
   health-check-failed: [node_considered_unhealthy_timeout]
   not-fenced: [sync, synchronous_commit]
+  not-fenced-isolated: [monitor_keepalives, network_partition_timeout, wal_sender_timeout]
 
 steps:
   detection: {log: postgresql, node: monitor, match: 'Setting goal state of .* to (draining|report_lsn)'}
@@ -134,6 +136,59 @@ rules:
     fallback: true
     timer: 0.001 * pg_auto_failover.node_considered_unhealthy_timeout
 
+  - id: not-fenced-isolated
+    explains: [outage]
+    facts: [slow-route]
+    settings: {route: 'libpq|entry'}
+    cause: '{node} was not fenced: it kept running as a primary while it was isolated, so clients stayed on it although {outcome}.'
+    when:
+      - {log: fault, node: subject, lasting: true, match: '^net_partition .*clients=none'}
+      - {log: postgresql, node: monitor, match: *to-wait-primary}
+    unless:
+      - {log: pg_autoctl, node: subject, match: 'we shut down PostgreSQL to prevent split brain'}
+    quote: [*unhealthy]
+    remedy:
+      - text: >-
+          Add tcp_user_timeout and keepalives to the monitor's URI on every node (pg_auto_failover.monitor_keepalives=1
+          in Outlast). An isolated primary then stops after wal_sender_timeout plus network_partition_timeout.
+        risk: It stops even if no standby can replace it.
+    permanent: true
+
+  - id: failover-from-wait-primary
+    explains: [lost-writes]
+    facts: [new-primary]
+    settings: {pg_auto_failover.replication-quorum: 'on'}
+    cause: >-
+      {node} was in the state wait_primary, in which commits wait for no standby. The monitor replaced it
+      nevertheless; {outcome}.
+    when:
+      - {log: finding, match: 'cause: async\b'}
+      - {log: postgresql, node: monitor, at: until-end, match: 'Setting goal state of node \d+ "(?P<node>[^"]+)" \S+ to wait_primary'}
+    remedy:
+      - &strict
+        text: To keep commits waiting while all standbys are unhealthy, set number-sync-standbys to 1 (sync=strict).
+        risk: In strict mode, writes stop for as long as no standby is available.
+        settings: {pg_auto_failover.number-sync-standbys: '0'}
+        unless: {count.nodes: '[12]'}
+      - text: >-
+          Every new primary starts in wait_primary. After a switchover, start no other maintenance until pg_autoctl show
+          state lists its reported state as primary.
+        risk: none
+    permanent: true
+
+  - id: rejoin-login-refused
+    explains: [node-behind]
+    cause: 'pg_autoctl could neither rewind {node} nor copy the new primary, because its login failed: {reason}.'
+    when:
+      - {log: pg_autoctl, node: subject, match: 'Failed to become standby server'}
+      - {log: pg_autoctl, node: subject, match: '(?P<reason>no password supplied|password authentication failed)'}
+    remedy:
+      - text: >-
+          On every node, put the password of pgautofailover_replicator in the .pgpass of the user that runs pg_autoctl.
+          For pg_rewind, also admit that role to the database postgres in pg_hba.conf.
+        risk: A rejoin erases the commits that only the former primary has.
+    permanent: true
+
   - id: health-check-failed
     explains: [failover]
     cause: The monitor's health checks of {node} failed; {outcome}.
@@ -185,10 +240,7 @@ remedies:
         Turn on synchronous replication: set replication-quorum to true on the nodes (sync=on in Outlast).
       risk: *sync
       unless: {pg_auto_failover.replication-quorum: 'on'}
-    - text: To never fall back to asynchronous commits, set number-sync-standbys to at least 1 (sync=strict).
-      risk: In strict mode, writes stop for as long as no standby is available.
-      settings: {pg_auto_failover.number-sync-standbys: '0'}
-      unless: {count.nodes: '[12]'}
+    - *strict
   synchronous-standby-wait-none-left:
     - text: Add a second standby with replication-quorum set to true.
       risk: &second-standby >-

@@ -17,7 +17,8 @@ causes a warning instead of an error.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import re
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from difflib import get_close_matches
 from ipaddress import ip_network
@@ -81,6 +82,13 @@ class EnvSettings:
     environment: Mapping[str, str] = field(default_factory=dict, repr=False)
     notes: tuple[str, ...] = ()
     wal_sender_timeout_ms: int | None = None
+
+    def without_timeouts_in(self, sets: Sequence[str]) -> EnvSettings:
+        """Return these settings without the timeouts that the values of ``--set`` name, so that those prevail."""
+        named = set(re.findall(r"\w+", " ".join(sets)))
+        autoctl = {name: value for name, value in self.autoctl.items() if name not in named}
+        sender_ms = None if "wal_sender_timeout" in named else self.wal_sender_timeout_ms
+        return replace(self, autoctl=autoctl, wal_sender_timeout_ms=sender_ms)
 
     def applied_to(self, spec: ClusterSpec) -> ClusterSpec:
         """Return ``spec`` with these settings applied, except for the passwords, which go to the lab's credentials."""

@@ -10,6 +10,13 @@ from outlast._internal.postgres.weaknesses import SERVER_WEAKNESSES
 WEAKNESSES: Final = (
     *SERVER_WEAKNESSES,
     Weakness(
+        "failover-from-wait-primary",
+        Expected(
+            ("lost_writes",), "the monitor replaces a primary whose commits waited for no standby", must=True
+        ),
+        lambda spec: spec.sync in ("off", "on"),
+    ),
+    Weakness(
         "load-through-failover",
         Expected(
             ("availability", "outage"),

@@ -120,7 +120,7 @@ def up(what: str, options: UpOptions) -> None:
 
         answers = ask(source, overrides, options.name, options.extras)
         if answers.up:
-            run_async(_up_all((answers.spec,), answers.name, (), options.env_file, options.as_json))
+            run_async(_up_all((answers.spec,), answers.name, (), options))
         return
     specs = load_clusters(source, overrides)
     if options.name is not None and len(specs) > 1:
@@ -128,25 +128,24 @@ def up(what: str, options: UpOptions) -> None:
             f"--name cannot be used, because {source} describes {len(specs)} clusters",
             hint="remove --name; each lab is then named after its cluster",
         )
-    run_async(_up_all(specs, options.name, options.extras, options.env_file, options.as_json))
+    run_async(_up_all(specs, options.name, options.extras, options))
 
 
 async def _up_all(
     specs: Sequence[ClusterSpec],
     name: str | None,
     extras: Sequence[str],
-    env_file: str | None,
-    as_json: bool,
+    options: UpOptions,
 ) -> None:
     made: list[tuple[lifecycle.BringUp, ClusterView]] = []
     try:
         for spec in specs:
-            made.append(await _up(spec, name, extras, env_file))
+            made.append(await _up(spec, name, extras, options))
     except BaseException:  # remove the labs that did start, so that either all clusters run or none
         for brought_up, _view in reversed(made):
             await asyncio.shield(take_down(brought_up.cluster.lab.name))
         raise
-    _show(made, as_json)
+    _show(made, options.as_json)
 
 
 async def _up_project(file: Path, name: str | None, as_json: bool) -> None:
@@ -178,11 +177,11 @@ def _show(made: Sequence[tuple[lifecycle.BringUp, ClusterView]], as_json: bool) 
 
 
 async def _up(
-    spec: ClusterSpec, name: str | None, extras: Sequence[str], env_file: str | None
+    spec: ClusterSpec, name: str | None, extras: Sequence[str], options: UpOptions
 ) -> tuple[lifecycle.BringUp, ClusterView]:
     passwords: dict[str, str] = {}
-    if env_file is not None:
-        env = load_env_file(env_file)
+    if options.env_file is not None:
+        env = load_env_file(options.env_file).without_timeouts_in(options.sets)
         for note in env.notes:
             warn(note)
         spec = env.applied_to(spec)

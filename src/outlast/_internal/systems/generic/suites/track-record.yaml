@@ -158,6 +158,11 @@ cases:
       checks: [lost_writes, split_brain, replicas_equal, outage, experiment, rejoin]
       why: repmgrd fences a primary only when a standby disconnects, and no standby has connected since the reboot
       must: true
+  - name: failover-from-wait-primary-control
+    title: "pg_auto_failover with sync=strict: losing both standbys and then the primary loses no data"
+    drill: failover-from-wait-primary
+    system: pg_auto_failover
+    settings: [sync=strict]
   - name: pg-auto-failover-cut-off-primary
     title: "pg_auto_failover with default timeouts: a partitioned primary does not demote itself"
     drill: primary-partition

@@ -8,7 +8,7 @@ workload: {healthcare: {clients: 8, rate: 100/s}}
 timeline:
   - {at: 3s, action: switchover, on: primary}
   - {at: 18s, fault: host_power_off, on: primary, heal: after_failover}
-# pg_auto_failover cannot fail over until the new primary has left the state wait_primary.
+# Until the new primary has left the state wait_primary, a failover can hang or lose writes.
 sequential: true
 duration: 50s
 until: recovered
