@@ -21,6 +21,7 @@ from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
 from outlast._internal.deployment.pg_autoctl_values import KEEPER_DEFAULTS, MONITOR_DEFAULTS
 
 _ATTEMPTS_MAX: Final = 300
+_KEEPER_START_S: Final = 5
 _LOCATIONS: Final = ("PGDATA", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_RUNTIME_DIR", "HOME")
 _FENCE: Final = "timeout.network_partition_timeout"
 _MONITOR_URI: Final = "pg_autoctl.monitor"
@@ -72,27 +73,41 @@ class AutoctlChange:
 
     def _commands(self, keys: Sequence[str]) -> list[list[str]]:
         """Return the shell commands that set `keys`, each as the parts between which a line may break."""
-        program = shlex.quote(self.container.programs["pg_autoctl"].argv[0])
-        statements, in_file, others = [], [], []
+        statements, in_file, on_monitor = [], [], []
         for key in keys:
             (scope, _, name), value = key.partition("."), self.new[key]
-            if scope == "timeout":
-                in_file.append([f"{program} config set {key} {value}"])
-            elif key == _MONITOR_URI:  # print only the added options, because the rest may hold a password
-                options = shlex.quote(value[len(self.old[key]) :])
-                in_file.append([f"options={options}"])
-                in_file.append([f"uri=$({program} config get {key})"])
-                in_file.append([f'{program} config set {key} "${{uri%"$options"}}$options" >/dev/null'])
+            if scope == "timeout" or key == _MONITOR_URI:
+                in_file.append(key)
             elif scope in ("node", "formation"):
-                others.append([f"{program} set {scope} {name.replace('_', '-')} {value}"])
+                on_monitor.append(f"{self._program} set {scope} {name.replace('_', '-')} {value}")
             else:
                 statements.append(f"-c {_double_quoted(f'ALTER SYSTEM SET {key} = {_literal(value)}')}")
-        commands = [[self._psql(), *statements, '-c "SELECT pg_reload_conf()"']]
-        if (in_file or others) and (variables := self._variables()):
-            commands.append([shlex.join(["export", *variables])])
-        if in_file:
-            commands += [*in_file, [f"{program} reload"]]
-        return [*commands, *others]
+        commands = [*self._file_commands(in_file), *on_monitor] if in_file else on_monitor
+        if commands and (variables := self._variables()):
+            commands.insert(0, shlex.join(["export", *variables]))
+        return [[self._psql(), *statements, '-c "SELECT pg_reload_conf()"'], *([line] for line in commands)]
+
+    def _file_commands(self, keys: Sequence[str]) -> list[str]:
+        """Return the commands that edit pg_autoctl.cfg.
+
+        A keeper overwrites that file while it creates its node, and again when it starts. So the commands fail unless
+        the node exists and the values stay.
+        """
+        config, edits, checks = f"{self._program} config", [], []
+        for key in keys:
+            value = self.new[key]
+            if key == _MONITOR_URI:  # print only the added options, because the rest may hold a password
+                edits.append(f"options={_double_quoted(value[len(self.old[key]) :])}")
+                edits.append(f"uri=$({config} get {key})")
+                value = '"${uri%"$options"}$options"'
+            edits.append(f"{config} set {key} {value} >/dev/null")
+            checks.append(f'test "$({config} get {key})" = {value}')
+        is_created = f'test ! -e "$({self._program} show file --init)"'
+        return [is_created, *edits, f"{self._program} reload", f"sleep {_KEEPER_START_S}", *checks]
+
+    @property
+    def _program(self) -> str:
+        return shlex.quote(self.container.programs["pg_autoctl"].argv[0])
 
     def _psql(self) -> str:
         node = self.node
