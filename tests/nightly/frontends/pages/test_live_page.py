@@ -15,6 +15,7 @@ import pytest
 from pages import partition_history, serious, stored_run
 from program import outlast
 from served import Served, serving
+from skips import needs
 from waiting import for_s, until
 
 from outlast._internal.base.clock import now_ns
@@ -32,10 +33,11 @@ def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
     state = tmp_path_factory.mktemp("live")
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("OUTLAST_STATE", str(state))
-        up = outlast("up", "patroni", "--profile", "fast", "--name", "lab", "--json")
-        assert up.code == 0, up.err
+        proxy = "--set=services=[{name: haproxy, kind: haproxy}]"
         try:
-            with serving(state) as one:
+            with serving(state) as one:  # first, so that it sees the lab before all ports are published
+                up = outlast("up", "patroni", proxy, "--profile", "fast", "--name", "lab", "--json")
+                assert up.code == 0, up.err
                 yield one
         finally:
             down = outlast("down", "--all", "--json")
@@ -100,6 +102,18 @@ def test_a_fault_is_on_screen_within_half_a_second_and_its_links_are_cut(
     press(page, "Heal…")
     page.wait_for_selector("#log li.heal", timeout=scaled(60_000))
     page.wait_for_selector("#links:empty", state="attached", timeout=scaled(10_000))
+
+
+@needs("haproxy")
+def test_a_proxy_is_shown_and_is_red_while_it_is_down(open_page: OpenPage, served: Served) -> None:
+    page = opened(open_page, served)
+    serving_proxy = "#topology g:not(.failing):has-text('haproxy')"
+    page.wait_for_selector(serving_proxy)
+    assert outlast("inject", "host_power_off", "--on=haproxy").code == 0
+    page.wait_for_selector("#topology .failing:has-text('haproxy')", timeout=scaled(20_000))
+    page.wait_for_selector("#whole.bad:has-text('haproxy')")
+    assert outlast("heal").code == 0
+    page.wait_for_selector(serving_proxy, timeout=scaled(20_000))
 
 
 @pytest.mark.slow

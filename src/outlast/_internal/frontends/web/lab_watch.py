@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import asdict, replace
 from typing import Final
 
@@ -31,6 +31,7 @@ from outlast._internal.frontends.web.lab_snapshot import (
 )
 from outlast._internal.frontends.web.recorded import recorded, run_document
 from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters.service_registry import service_views
 from outlast._internal.lab.hosts.state import labs_folder
 from outlast._internal.lab.interfaces.base import (
     Cluster,
@@ -148,7 +149,7 @@ class LabWatch:
         before, self.scene = self.scene, now
         if now == before:
             return
-        for entry in log_entries(before, now):
+        for entry in dict.fromkeys(log_entries(before, now)):  # a member's trouble may be the cluster's too
             self._say(entry)
         if _shape(now) != _shape(before):
             self._hurry.set()
@@ -287,29 +288,31 @@ class LabWatch:
             await asyncio.sleep(2 * LOOK_S)
 
     async def _poll_members(self, cluster: Cluster) -> None:
-        """Poll the full cluster view, and return when the lab's members have changed."""
-        shape = {member.name for member in cluster.spec.members()}
+        """Poll the full cluster view, and return when the lab's members or ports have changed."""
+        members = _members_and_ports(cluster)
         has_servers = isinstance(cluster, HasServers)
+        latest = cluster  # only a new attachment knows that another process has powered a host on
         while True:
             self._hurry.clear()
-            view = await cluster.view()
+            view, services = await asyncio.gather(cluster.view(), service_views(latest))
+            view = replace(view, nodes=(*view.nodes, *services))
             said = {node.name: node for node in view.nodes}
             nodes = []
-            for node in self.scene.nodes:
+            for node in (*self.scene.nodes, *_new_services(view, self.scene)):
                 seen = said.get(node.name)
                 if seen is not None:
                     node = replace(node, state=seen.state, healthy=seen.healthy, address=seen.address)
                     if not has_servers:
                         node = replace(node, role=_member_role(seen, view), timeline=seen.timeline or 0)
                 nodes.append(node)
-            now = replace(self.scene, nodes=tuple(nodes), missing="" if view.ready else view.missing)
+            now = replace(self.scene, nodes=tuple(nodes), missing=_health_problem(view))
             self._show(now if has_servers else replace(now, primary=view.primary))
-            again = await asyncio.to_thread(lookup.attach, self.name, lookup.LOOK)
-            if {member.name for member in again.spec.members()} != shape:
+            latest = await asyncio.to_thread(lookup.attach, self.name, lookup.LOOK)
+            if _members_and_ports(latest) != members:
                 return
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(
-                    self._hurry.wait(), SLOW_S if view.ready and has_servers else UNWHOLE_S
+                    self._hurry.wait(), SLOW_S if not now.missing and has_servers else UNWHOLE_S
                 )
             await asyncio.sleep(SOON_S)
 
@@ -327,6 +330,27 @@ class LabWatch:
             }
             self.figures.append(point)
             self._send("figures", point)
+
+
+def _members_and_ports(cluster: Cluster) -> tuple[set[str], set[str]]:
+    """Return the names of the members and of the published ports. A starting lab publishes its ports one by one."""
+    return {member.name for member in cluster.spec.members()}, set(cluster.lab.published)
+
+
+def _new_services(view: ClusterView, scene: LabSnapshot) -> Iterator[NodeSnapshot]:
+    """Yield the proxies, monitors and witnesses that the snapshot does not have yet."""
+    shown = {node.name for node in scene.nodes}
+    for member in view.nodes:
+        if member.role in (Role.BALANCER, Role.MONITOR) and member.name not in shown:
+            yield NodeSnapshot(member.name, str(member.role))
+
+
+def _health_problem(view: ClusterView) -> str:
+    """Return why the cluster or one of its proxies is not healthy, or ""."""
+    if not view.ready:
+        return view.missing
+    proxies = [member for member in view.nodes if member.role is Role.BALANCER]
+    return ", ".join(f"{proxy.name} is {proxy.state}" for proxy in proxies if not proxy.healthy)
 
 
 def _member_role(member: NodeView, view: ClusterView) -> str:
@@ -366,4 +390,4 @@ def link_states(rule: Rule) -> list[LinkSnapshot]:
 
 def _shape(scene: LabSnapshot) -> tuple[object, ...]:
     """Return the parts of a snapshot whose change triggers an early poll of the full cluster view."""
-    return scene.primary, *((node.role, node.state, node.sync) for node in scene.nodes)
+    return scene.primary, scene.faults, *((node.role, node.state, node.sync) for node in scene.nodes)

@@ -174,7 +174,7 @@ function drawScene(scene) {
     role.className = `role ${["primary", "silent", "standby", "read-only"].includes(node.role) ? node.role : "other"}`;
     role.textContent = node.role === "silent" ? "unreachable" : node.role || "…";
     cell(row, "").append(role);
-    cell(row, [node.state, node.sync, scene.lock === node.name ? "holds the leader lock" : ""].filter(Boolean).join(", ") + (node.healthy || node.role === "silent" ? "" : " (unhealthy)"));
+    cell(row, [node.state, node.sync, scene.lock === node.name ? "holds the leader lock" : ""].filter(Boolean).join(", ") + (node.healthy || node.role === "silent" ? "" : " (unhealthy)"), node.healthy ? "" : "bad");
     cell(row, node.timeline || "", "num");
     cell(row, node.lag_bytes === null ? "" : bytes(node.lag_bytes), "num");
     return row;

@@ -60,6 +60,7 @@ export function drawTopology(holder, scene) {
     svg.append(make("path", { class: link.kind, fill: "none", d: `M${a.x} ${a.y}Q${bend.x} ${bend.y} ${b.x} ${b.y}` }));
     tags.push(make("text", { class: "tag bad", x: (a.x + b.x + 2 * bend.x) / 4, y: (a.y + b.y + 2 * bend.y) / 4 + 4 }, link.kind === "cut" ? "✕" : link.kind === "slow" ? "≈" : "⁒"));
   }
+  svg.append(...tags);
   for (const node of scene.nodes) {
     const at = found.get(node.name);
     const kind = node.role === "primary" ? "primary" : node.role === "silent" ? "silent" : isServer(node) ? "standby" : "other";
@@ -71,7 +72,6 @@ export function drawTopology(holder, scene) {
     );
     svg.append(group);
   }
-  svg.append(...tags);
   holder.replaceChildren(svg);
 }
 
