@@ -1,9 +1,9 @@
 // Reads [[field config, value]] on stdin, and prints the name of the colour in which Grafana displays each value.
+const { createTheme, getActiveThreshold, getDisplayProcessor } = require("@grafana/data");
 
-// The package expects these globals of a browser.
+// The value formats need these globals of a browser. If they were set before the import, it would need a DOM.
 globalThis.navigator ??= { languages: ["en"] };
 globalThis.window = globalThis;
-const { createTheme, getActiveThreshold, getDisplayProcessor } = require("@grafana/data");
 
 const theme = createTheme();
 const NAMES = ["red", "green", "blue", "orange", "gray", "purple", "text"];

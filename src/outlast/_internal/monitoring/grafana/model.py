@@ -172,8 +172,8 @@ SUMMARY: Final = (
 
 WRITES: Final = timeline(
     "Writes",
-    "Whether exactly one node can commit.",
-    "clamp_max(outlast_writable_nodes, 2)",
+    "Whether there is one primary, and it can commit.",
+    "clamp_max(sum(outlast_node_primary) > 1 or max(outlast_writable_nodes), 2)",
     (
         PanelState(1, "writable", "green"),
         PanelState(0, "not writable", "red"),

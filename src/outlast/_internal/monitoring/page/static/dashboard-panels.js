@@ -77,7 +77,7 @@ function stateTimeline(card, panel, format) {
     if (!data.series.length) parts.push(svg("text", { class: "empty", x: width / 2, y: floor / 2 + 8 }, data.empty));
     plot.setAttribute("height", floor + 20);
     plot.setAttribute("aria-label", `${panel.title}: ${data.series.map(({ name, points }) => `${name} ${state(points.at(-1)[1] ?? 0).text}`).join(", ") || data.empty}`);
-    plot.replaceChildren(...under, ...parts, ...over);
+    plot.replaceChildren(...under, ...over, ...parts); // a mark on top would hide a short outage
     legend.replaceChildren(...[...seen].map(([color, texts]) => {
       const item = element("span", "", [...texts].join(", "));
       item.prepend(element("i", `swatch ${color}`));

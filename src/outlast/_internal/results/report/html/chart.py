@@ -41,6 +41,9 @@ from outlast._internal.results.report.html.series import Series, bucket_width_s,
 from outlast._internal.results.report.nodes import lags
 
 BUCKETS_MAX: Final = 480
+PART_BUCKETS_MAX: Final = 120
+"""The chart of a short period has fewer buckets, so that single operations do not look like high rates."""
+
 FINE_TIMES: Final = 10
 """The factor by which the high-resolution curves may have more time buckets than the normal curves.
 
@@ -156,7 +159,7 @@ def outage_chart(data: ChartData, workload: str, start_s: float, end_s: float) -
 
 
 def _chart(data: ChartData, ident: str, frame: TimeFrame, *, whole: bool, curves: bool) -> Chart:
-    width_s = bucket_width_s(frame.seconds, BUCKETS_MAX)
+    width_s = bucket_width_s(frame.seconds, BUCKETS_MAX if whole else PART_BUCKETS_MAX)
     coarse = series(data.times, frame.start_s, frame.end_s, width_s)
     fine = None
     fine_width_s = bucket_width_s(frame.seconds, BUCKETS_MAX * FINE_TIMES)
