@@ -9,6 +9,7 @@ from judge.staging import NAME, Staging
 IN_PLACE = ("assess", NAME, "--in-place", "--yes", "--rto", "45s")
 IN_LABS = ("--rto", "45s", "--jobs", "1", "--budget", "30m", "--accept-differences")
 TOUR_S = 1800
+NODE_DUTIES = {(host, duty) for host in HOSTS for duty in ("takes over", "follows", "rejoins")}
 MISTAKES = {
     # db2's HAProxy cannot reach db1.
     "proxy": ("/etc/haproxy/haproxy.cfg", "s/db1:6432/db1:6423/", "haproxy"),
@@ -56,8 +57,7 @@ def test_a_sound_cluster_does_its_duties_in_both_places(staging, record):
     before, rewound = staging.configuration(), {host: rewinds(staging, host) for host in HOSTS}
     lab, real = toured(staging, "sound", "tour")
     assert (real["selected_verdict"], real["stopped"]) == ("pass", "")
-    of_nodes = {(host, duty) for host in HOSTS for duty in ("takes over", "follows", "rejoins")}
-    assert duties(real, "proved") >= {*of_nodes, ("db1", "haproxy hands over"), ("db2", "haproxy serves")}
+    assert duties(real, "proved") >= {*NODE_DUTIES, ("db1", "haproxy hands over"), ("db2", "haproxy serves")}
     assert ("db3", "haproxy serves") in duties(real, "untested")  # two other instances would be down
     assert all(rewinds(staging, host) > rewound[host] for host in HOSTS)
     assert (staging.cluster.health_problem(), staging.cluster.write_problem()) == ("", "")
@@ -65,6 +65,19 @@ def test_a_sound_cluster_does_its_duties_in_both_places(staging, record):
     assert staging.leftover_roles() == ""
 
     record("tour", real_proved=len(duties(real, "proved")), lab_proved=len(duties(lab, "proved")))
+    assert duties(lab, "failed") == set()
+    assert duties(lab, "proved") >= duties(real, "proved")
+
+
+@pytest.mark.xdist_group("tour-pgaf")
+def test_pg_auto_failover_does_its_duties_in_both_places(production_of, record):
+    staging = Staging(production_of("pgaf"))
+    lab, real = toured(staging, "sound", "tour")
+    record("tour", real_proved=len(duties(real, "proved")), lab_proved=len(duties(lab, "proved")))
+    assert (real["selected_verdict"], real["stopped"]) == ("pass", "")
+    assert duties(real, "proved") >= NODE_DUTIES
+    assert all("Done!" in staging.site.run(host, "journalctl -u pgautofailover") for host in HOSTS)
+    assert (staging.cluster.health_problem(), staging.cluster.write_problem()) == ("", "")
     assert duties(lab, "failed") == set()
     assert duties(lab, "proved") >= duties(real, "proved")
 

@@ -92,7 +92,8 @@ async def observe_autoctl(host: LiveHost, autoctl: LiveService) -> ManagerAnswer
         other_scopes=sorted({_text(row, "scope") for row in nodes if row not in group}),
     )
     for row in group:
-        answer.logins += _peer_logins(autoctl, row)
+        if row.get("health") != 0:  # a server that is down says nothing about the logins
+            answer.logins += _peer_logins(autoctl, row)
     return answer
 
 
