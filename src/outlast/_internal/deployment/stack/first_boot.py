@@ -99,7 +99,7 @@ def supply_first_boots(stack: Stack) -> None:
             )
     if has_pgpass:
         return
-    text = "".join(_pgpass_line(*login) for login in passwords.items())
+    text = "".join(pgpass_line(*login) for login in passwords.items())
     for host in stack.hosts:
         host.supply(f"{postgres_home(host)}/.pgpass", text)
         stated = servers[host.name].login.get("passfile", "") if host.name in servers else ""
@@ -271,6 +271,6 @@ def _backend_name(stack: Stack, host: StackHost) -> str:
     return host.name
 
 
-def _pgpass_line(user: str, password: str) -> str:
+def pgpass_line(user: str, password: str) -> str:
     escaped = re.sub(r"[\\:]", r"\\\g<0>", password)
     return f"*:*:*:{user}:{escaped}\n"

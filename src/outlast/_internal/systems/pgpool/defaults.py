@@ -49,6 +49,7 @@ PGPOOL: Final = DefaultsTable(
     },
     tuple(_FAILOVER),
     r"(pcp_)?(listen_addresses|port)|.*socket_dir(ectories)?|pid_file_name|logdir|work_dir|log_directory|log_filename"
+    r"|memqcache_oiddir"
     r"|pool_passwd|(sr_check|health_check|recovery|wd_lifecheck)_(user|database|dbname)|ssl_(cert|key|ca_cert)"
     r"|(backend_(hostname|port|application_name|data_directory)|(heartbeat_)?hostname|(wd|pgpool|heartbeat)_port)\d+"
     r"|delegate_(IP|ip)|(if_up|if_down|arping)_cmd|ping_path",

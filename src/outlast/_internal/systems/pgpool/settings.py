@@ -249,6 +249,7 @@ def parameters(spec: ClusterSpec) -> dict[str, str]:
         "wd_ipc_socket_dir": SOCKET_DIR,
         "pid_file_name": f"{SOCKET_DIR}/pgpool.pid",
         "logdir": ".",
+        "memqcache_oiddir": f"{SOCKET_DIR}/oiddir",
         "enable_pool_hba": "on",
         "pool_passwd": PASSWORDS,
         "num_init_children": "32",

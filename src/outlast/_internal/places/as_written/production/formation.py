@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 
 from outlast._internal.deployment.formats.hba import embedded_rules
-from outlast._internal.deployment.formats.values import connection_options
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
@@ -35,7 +34,7 @@ def formation_logins(stack: Stack) -> list[FormationLogin]:
 
     # A wrong replication password on the primary goes unnoticed until it has to rejoin, so trust the standbys'.
     replicating = [node["replication.password"].text for node in (*standbys, primary)]
-    monitor = connection_options(primary.monitor_uri)
+    monitor = primary.monitor_login
     user = monitor.get("user", _MONITOR_USER)
     found = [
         FormationLogin(user, password(user, monitor.get("password", "")), "", True),

@@ -16,6 +16,7 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
 from outlast._internal.deployment.pg_autoctl_values import PRIORITY_DEFAULT
 from outlast._internal.deployment.stack.facts import included_directories
+from outlast._internal.deployment.stack.first_boot import pgpass_line
 from outlast._internal.places.as_written.production.formation import (
     admits_only_superuser,
     formation_logins,
@@ -46,6 +47,7 @@ restore() {
   [ -z "$buffers" ] || printf '\nshared_buffers = %s\n' "$buffers" >> "$data/postgresql.conf"
 }
 """
+_LOG: Final = "/var/log/pg_autoctl-create.log"
 _SINGLE_USER: Final = (
     'postgres --single -F -D "$data" -c exit_on_error=on -c log_min_error_statement=panic '
     "-c log_checkpoints=off postgres >/dev/null"
@@ -75,8 +77,11 @@ def creation_script(stack: Stack, node: AutoctlNode, client_role: str) -> str:
         options += ["--candidate-priority", str(PRIORITY_DEFAULT if is_first and not priority else priority)]
         options += ["--replication-quorum", str(deployment.formation.is_in_quorum(node.name)).lower()]
         lines.append(f"export PG_AUTOCTL_MONITOR={quote(node.monitor_uri)}")
+        # An administrator would pass the passwords to this one command. The unit does not get them.
+        passwords = "".join(pgpass_line(login.user, login.password) for login in formation_logins(stack))
+        lines += ['export PGPASSFILE="$given/passwords"', f'printf %s {quote(passwords)} > "$PGPASSFILE"']
     kind = "monitor" if node.is_monitor else "postgres"
-    lines += [join(["pg_autoctl", "create", kind, *options]), "restore"]
+    lines += [join(["pg_autoctl", "create", kind, *options]) + f" 2> >(tee -a {_LOG} >&2)", "restore"]
     if admits_only_superuser(stack) and not node.is_monitor:
         superuser = f'"?(postgres|{node.service.unit.get("User", "postgres")})"?'
         edit = rf's/^(host\w*\s+\S+\s+{superuser})\s/\1,"{client_role}" /'

@@ -2,19 +2,29 @@
 
 from __future__ import annotations
 
-from typing import cast
+import asyncio
+import re
+from typing import Final, cast
 
 import psycopg
 
+from outlast._internal.base.errors import RejectedFilesError
 from outlast._internal.base.sql_quoting import literal
 from outlast._internal.deployment.hosts import FIRST_BOOT
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
+from outlast._internal.lab.interfaces.wait import stop_polling
 from outlast._internal.places.as_written.running.managers import MonitoredStack
 from outlast._internal.places.as_written.startup.autoctl_scripts import creation_script
 from outlast._internal.places.as_written.startup.installation import Installation
 from outlast._internal.places.as_written.startup.rehearsal import Rehearsal
 from outlast._internal.postgres.servers.remote_probe import one_line
+
+_REFUSAL: Final = re.compile(
+    r'FATAL: .*(?:pg_hba|authentication failed).*"(?:autoctl_node|\w+_replicator)".*'
+)
+_REFUSALS_MAX: Final = 30
+"""A new standby may be refused several times before the primary has added its rules."""
 
 
 class FormationInstallation(Installation):
@@ -68,6 +78,22 @@ class FormationInstallation(Installation):
         elif node.is_monitor or host.name != self._cluster.facts["monitor"]["host"]:
             await self._run_first_boot(host)
         await self._command(host, f"{unit.name}.service", "systemctl", "start", unit.name)
+
+    async def _first_failure(self) -> None:
+        """Also give up if a server keeps refusing pg_autoctl, which would retry for 15 minutes."""
+        failure = asyncio.create_task(super()._first_failure())
+        try:
+            while not (await asyncio.wait([failure], timeout=1))[0]:
+                for host in self._nodes:
+                    refusals = _REFUSAL.findall(self._logs.text(host, "postgresql"))
+                    if len(refusals) > _REFUSALS_MAX:
+                        raise RejectedFilesError(
+                            f"{host.name} keeps refusing pg_autoctl:{self._logs.quoted(refusals[-1])}",
+                            hint="check its pg_hba.conf, and the passwords in each node's pg_autoctl.cfg and .pgpass",
+                        )
+            failure.result()
+        finally:
+            await stop_polling(failure)
 
     async def _tell_monitor(self, query: str) -> None:
         """Run a query. The monitor may still be starting, and it refuses a change while it applies another."""

@@ -282,7 +282,7 @@ class Installation:
                 self._lab.hosts[host.name], *argv, user=user, timeout_s=STEP_S, stdin=stdin
             )
         except TimeoutError as error:
-            raise ClusterError(f"{file}: {error}") from error
+            raise ClusterError(f"{file}: {error}{self._logs.errors(self._nodes)}") from error
         if done.code:
             await asyncio.sleep(2 * FOLLOW_S)
             if any(map(self._logs.has_failed, self._services[host.name])):
