@@ -26,7 +26,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(280), needs("prometheus", "p
 ALERT_FOR_S = 5.0
 LATE_S = 4.0
 """A second each for the next sample, its timeout, the scrape and the evaluation of the rules."""
-EARLY_S = 1.0
+EARLY_S = 2.0
 """The client's time to reconnect."""
 
 

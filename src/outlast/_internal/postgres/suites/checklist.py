@@ -74,7 +74,7 @@ async def _monitoring(stage: Stage) -> Sequence[Finding]:
     lags = await _query(stage, "outlast_node_lag_bytes")
     targets = await _query(stage, "up", label="instance")
     down = sorted(name for name, value in targets.items() if value != 1)
-    writable = [name for name, value in (await _query(stage, "outlast_node_writable")).items() if value == 1]
+    primaries = [name for name, value in (await _query(stage, "outlast_node_primary")).items() if value == 1]
     leads = await toolkit.primary(stage)
     return [
         within_limit(
@@ -93,8 +93,8 @@ async def _monitoring(stage: Stage) -> Sequence[Finding]:
         ),
         expect(
             "primary",
-            writable == [leads],
-            f"Prometheus shows {', '.join(writable) or 'no node'} as the primary",
+            primaries == [leads],
+            f"Prometheus shows {', '.join(primaries) or 'no node'} as the primary",
         ),
         within_limit(
             "lag_metrics",
@@ -111,13 +111,13 @@ async def _until_primary(stage: Stage, name: str) -> str:
 
     async def unseen() -> str:
         nonlocal last
-        writable = [
-            node for node, value in (await _query(stage, "outlast_node_writable")).items() if value == 1
+        primaries = [
+            node for node, value in (await _query(stage, "outlast_node_primary")).items() if value == 1
         ]
         last = (
             ""
-            if writable == [name]
-            else f"Prometheus shows {', '.join(writable) or 'no node'} as the primary"
+            if primaries == [name]
+            else f"Prometheus shows {', '.join(primaries) or 'no node'} as the primary"
         )
         return last
 
