@@ -12,7 +12,7 @@ from outlast._internal.deployment.formats.pg_autoctl import read_autoctl_config,
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.stack.clusters import find_clusters
 from outlast._internal.places.as_written.reading.reader import describe, read_stack
-from outlast._internal.places.as_written.remedies.setting_edits import setting_changes
+from outlast._internal.places.as_written.remedies.fixes import changes_of
 from outlast._internal.review.files import review_files
 from outlast.sdk import ClusterSpec
 
@@ -79,14 +79,17 @@ def test_the_review_reports_only_the_planted_mistakes():
     }
 
 
-def test_a_fix_patches_the_deciding_files_but_no_generated_one():
+def test_a_fix_patches_the_deciding_files_but_no_generated_one_and_shows_no_password():
     fix = {
         "nodes.1.priority": 90,
+        "pg_auto_failover.monitor_keepalives": 1,
         "pg_auto_failover.health_check_period": 500,
         "pg_auto_failover.network_partition_timeout": 5,
         "postgresql.parameters.wal_sender_timeout": "10s",
     }
-    assert {change.file for change in setting_changes(ClusterSpec(**describe(["."])), fix)} == {
+    changes = changes_of(ClusterSpec(**describe(["."])), fix)
+    assert "Canary" not in repr(changes)
+    assert {change.file for change in changes} == {
         SETTINGS,
         f"mon/{DATA}/postgresql.auto.conf",
         *(f"{host}/{file}" for host in NODES for file in (CONFIG, f"{DATA}/postgresql.conf")),

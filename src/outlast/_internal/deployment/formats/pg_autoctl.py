@@ -62,7 +62,7 @@ def with_autoctl_option(text: str, key: str, value: object) -> str:
         return f"{text.rstrip()}\n\n[{section}]\n{name} = {value}\n"
     lines, number = text.split("\n"), settings[key].line or 1
     if settings[key]:
-        lines[number - 1] = f"{name} = {value}"
+        lines[number - 1] = re.sub(r"(=\s*).*", lambda old: f"{old[1]}{value}", lines[number - 1])
     else:
         lines.insert(number, f"{name} = {value}")
     return "\n".join(lines)

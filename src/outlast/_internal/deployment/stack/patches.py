@@ -11,6 +11,8 @@ from typing import Final
 from outlast._internal.base.config.snapshot import FileSnapshot
 from outlast._internal.base.errors import ConfigError
 
+HIDDEN_VALUE: Final = "<unchanged, with its password>"
+"""What a diff shows for a secret value to which it appends. ``patched`` takes the value from the file."""
 _NEW_FILE: Final = "--- /dev/null\n"
 _HUNK: Final = re.compile(rb"(?m)^@@ -(\d+),(\d+) .*\n((?:[-+ \\].*\n)*)")
 _HUNK_LINE: Final = re.compile(rb"([-+ ])(.*)(?:\n\\ .*\n|(\n))")
@@ -33,6 +35,9 @@ def patched(diffs: Mapping[str, str], base: FileSnapshot | None = None) -> FileS
         for number, count, body in reversed(_HUNK.findall(diff.encode())):
             first, marked = int(number) - bool(int(count)), _HUNK_LINE.findall(body)
             old, new = ([text + end for mark, text, end in marked if mark != other] for other in (b"+", b"-"))
+            if value := _hidden_value(old, lines[first:]):
+                old = [line.replace(HIDDEN_VALUE.encode(), value) for line in old]
+                new = [line.replace(HIDDEN_VALUE.encode(), value) for line in new]
             if lines[first : first + len(old)] != old:
                 raise ConfigError(
                     "the fix no longer applies", file=file, line=first + 1, hint="assess it again"
@@ -40,6 +45,15 @@ def patched(diffs: Mapping[str, str], base: FileSnapshot | None = None) -> FileS
             lines[first : first + len(old)] = new
         snapshot.add(file, b"".join(lines))
     return snapshot
+
+
+def _hidden_value(shown: list[bytes], actual: list[bytes]) -> bytes:
+    """Return what ``HIDDEN_VALUE`` stands for in a hunk's old lines, or b""."""
+    for shown_line, line in zip(shown, actual, strict=False):
+        start, is_hidden, _ = shown_line.partition(HIDDEN_VALUE.encode())
+        if is_hidden:
+            return line.removeprefix(start).rstrip(b"\r\n")
+    return b""
 
 
 def created_files(snapshot: FileSnapshot | None) -> dict[str, bytes]:

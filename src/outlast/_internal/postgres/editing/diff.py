@@ -19,6 +19,7 @@ from outlast._internal.base.config.importers.base import is_secret, without_secr
 from outlast._internal.base.secrets.suspects import may_be_near_secret
 from outlast._internal.base.text_encoding import detect_encoding
 from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.stack.patches import HIDDEN_VALUE
 
 CONTEXT_LINES: Final = 3
 _UNPRINTABLE: Final = re.compile("[\udc80-\udcff\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u2028\u2029]")
@@ -62,6 +63,8 @@ def unified_diff(file: str, before: bytes, after: bytes) -> FileDiff:
         op[1:] for op in SequenceMatcher(None, old, new, autojunk=False).get_opcodes() if op[0] != "equal"
     ]
     for old_start, old_end, start, end in changes:
+        if old_end - old_start == end - start == 1:
+            old[old_start], new[start] = _without_monitor_uri(old[old_start], new[start])
         if any(map(holds_secret, (*old[old_start:old_end], *new[start:end]))):
             raise NotEditableError
     hidden, name = set(hidden_lines(old)), _diff_name(file)
@@ -82,6 +85,14 @@ def unified_diff(file: str, before: bytes, after: bytes) -> FileDiff:
             lead, lacks_context = min(lead, trail), lacks_context or not trail
         text += _hunk(old, new, hunk, lead, trail)
     return FileDiff(text, lacks_context)
+
+
+def _without_monitor_uri(old: str, new: str) -> tuple[str, str]:
+    """Hide the URI of pg_auto_failover's monitor in a changed line, if it has a password and only gains options."""
+    uri = re.match(r"\s*monitor\s*=\s*(\S[^\r\n]*)", old)
+    if not (uri and holds_secret(old) and uri[1] in new):
+        return old, new
+    return old.replace(uri[1], HIDDEN_VALUE), new.replace(uri[1], HIDDEN_VALUE)
 
 
 def new_file_diff(file: str, text: str) -> str:

@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast._internal.deployment.pg_autoctl_values import PRIORITY_DEFAULT as PRIORITY_DEFAULT
+from outlast._internal.deployment.pg_autoctl_values import time_to_detect_s
 from outlast._internal.lab.interfaces.base import OutageModel
 from outlast._internal.postgres.section import POSTGRESQL
 from outlast._internal.postgres.servers.server import NODE_SETTING, quote
@@ -39,7 +41,6 @@ NODE_CONF: Final = "node.conf"
 It is outside the data directory, because base backups and rewinds overwrite that directory.
 """
 
-PRIORITY_DEFAULT: Final = 50
 MARGIN_S: Final = 9.0
 """The downtime to allow on top of the monitor's timeouts.
 
@@ -174,19 +175,8 @@ def priority(node: NodeSpec) -> int:
 
 
 def detection_s(spec: ClusterSpec) -> float:
-    """Return how long the monitor takes to declare an unresponsive primary unhealthy.
-
-    Two conditions must hold: the keeper has not reported for ``node_considered_unhealthy_timeout``, and the
-    health check has failed with all of its retries.
-    """
-    told = pace(spec)
-    retries = told["health_check_max_retries"]
-    check_ms = (
-        told["health_check_period"]
-        + (retries + 1) * told["health_check_timeout"]
-        + retries * told["health_check_retry_delay"]
-    )
-    return max(check_ms, told["node_considered_unhealthy_timeout"]) / 1000
+    """Return how long the monitor takes to declare an unresponsive primary unhealthy."""
+    return time_to_detect_s(pace(spec))
 
 
 def outage_model(spec: ClusterSpec) -> OutageModel:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
 
 from outlast._internal.deployment.hosts import Stack
@@ -24,17 +25,31 @@ def keeper_steps(before: Stack, after: Stack, edits: Sequence[FileEdit]) -> tupl
     comes first unless its ``network_partition_timeout`` gets longer.
     """
     key = "network_partition_timeout"
-    new_s = {node.name: node.timeouts[key] for node in Deployment.of(after).keepers}
+    new = {node.name: node for node in Deployment.of(after).keepers}
     early: dict[str, list[str]] = {}
     late: dict[str, list[str]] = {}
     for node in Deployment.of(before).keepers:
         for edit in edits:
             if (edit.host.name, edit.stack_path) == (node.settings.host, node.service.config):
-                commands = early if new_s[node.name] <= node.timeouts[key] else late
-                check = _autoctl(node, "config", "get", f"timeout.{key}")
-                commands[edit.host.name] = [*edit_command(edit, check), _reload(node)]
-    text = "Edit pg_autoctl.cfg, and reload pg_autoctl."
+                commands = early if new[node.name].timeouts[key] <= node.timeouts[key] else late
+                commands[edit.host.name] = [*_edit_commands(node, new[node.name], edit), _reload(node)]
+    text = "Edit pg_autoctl.cfg, and reload pg_autoctl. It logs a changed monitor URI, with any password."
     return host_steps(text, early, is_tested=True), host_steps(text, late, is_tested=True)
+
+
+def _edit_commands(old: AutoctlNode, new: AutoctlNode, edit: FileEdit) -> list[str]:
+    """Return the commands that edit pg_autoctl.cfg. They extend the monitor's URI without showing its password."""
+    rest = replace(edit, new=[line.replace(new.monitor_uri, old.monitor_uri) for line in edit.new])
+    check = _autoctl(old, "config", "get", "pg_autoctl.role")
+    lines = edit_command(rest, check) if rest.new != rest.old else []
+    if options := new.monitor_uri.removeprefix(old.monitor_uri):
+        escaped = options.replace("&", r"\&")
+        append = shlex.join(
+            ["sed", "-i", "--follow-symlinks", rf"/^\s*monitor\s*=/s/\s*$/{escaped}/", edit.path]
+        )
+        is_there = shlex.join(["grep", "-qF", options, edit.path])
+        lines += [f"{is_there} || {append}", is_there]
+    return lines
 
 
 def monitor_edits(stack: Stack, edits: Sequence[FileEdit]) -> list[FileEdit]:

@@ -167,7 +167,7 @@ def check_rewind_login(deployment: Deployment) -> Iterator[Problem]:
         return
     # pg_autoctl falls back to a base backup, so these are only warnings.
     for problem in problems:
-        words = {**problem.words, "outcome": "needs a full base backup"}
+        words = {**problem.words, "outcome": "needs a full base backup at best"}
         yield Problem(problem.at, words, problem.fix, is_certain=False)
 
 
@@ -189,7 +189,7 @@ def check_rewind_login(deployment: Deployment) -> Iterator[Problem]:
     duty=FOLLOWS,
 )
 def check_manager_login(deployment: Deployment) -> Iterator[Problem]:
-    """Report pg_hba rules that refuse the manager, such as repmgrd, when it connects to the other nodes or its monitor."""
+    """Report pg_hba rules that refuse the manager, such as repmgrd, on the other nodes or on its monitor."""
     yield from _refused_logins(deployment, "manager")
     if not deployment.monitor or _may_be_extended(deployment.monitor.server.hba, deployment):
         return
