@@ -47,7 +47,7 @@ def test_a_node_in_maintenance_is_reported_and_no_primary_is_failed(staging):
         errors = errors_in_copy(staging, "maintenance")
         refused = staging.run("assess", NAME, "--in-place", "--yes", "--only", "primary-power-off")
     assert "db3 the state maintenance" in errors["standby-not-secondary"]
-    assert "db3" in refused.json["error"]["message"]
+    assert "db3 is in maintenance" in str(refused.json["not_tested"])
     assert list(staging.cluster.primaries()) == ["db1"]
 
 

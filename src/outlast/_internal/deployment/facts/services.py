@@ -60,9 +60,9 @@ for pid in $(ps -A -o pid=,ppid=,comm= | awk -v wanted="^($programs|python|java)
   { name[$1] = $3; parent[$1] = $2 }
   END { for (pid in name) if (name[pid] ~ wanted && name[parent[pid]] != name[pid]) print pid }' | sort -n)
 do
+  tr '\000' ' ' < "/proc/$pid/cmdline" | grep -qE "$programs" || continue  # a zombie has none, nor a network
   spaces=$(readlink "/proc/$pid/ns/pid" "/proc/$pid/ns/net")
   [ -z "$spaces" ] || [ "$spaces" = "$own" ] || { record contained "$pid"; cat "/proc/$pid/comm"; continue; }
-  tr '\000' ' ' < "/proc/$pid/cmdline" | grep -qE "$programs" || continue
   for part in status cmdline cgroup; do record "$part" "$pid"; cat "/proc/$pid/$part"; done
   for part in exe cwd ns/mnt; do record "$part" "$pid"; readlink "/proc/$pid/$part"; done
   record environ "$pid"

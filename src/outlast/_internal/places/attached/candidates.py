@@ -207,7 +207,8 @@ async def _exclude(
         found.rule_out(name, [FactProblem("watchdog-failed", name)])
     for name in state.absent:
         (found.failed if name in managed else found.excluded)[name] = "is not in the manager's member list"
-    found.barred = found.excluded.keys() | state.absent
+    found.failed |= dict.fromkeys(state.in_maintenance & healthy, "is in maintenance")
+    found.barred = found.excluded.keys() | state.absent | state.in_maintenance
 
 
 async def _test(cluster: AttachedServers, primary: str, name: str, found: FailoverCandidates) -> None:

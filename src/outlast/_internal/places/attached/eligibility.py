@@ -23,6 +23,7 @@ class Eligibility:
         watchdog_failed: The nodes that require a watchdog but report that they cannot use it.
         silent: For each node whose own API did not answer, the error. Such a node may still be promoted.
         lists_others: Whether the manager has members besides the nodes that it was asked about. Only Patroni sets it.
+        in_maintenance: The nodes that an operator has taken out of use. They count as down, even if they stream.
     """
 
     barred: set[str] = field(default_factory=set)
@@ -33,6 +34,7 @@ class Eligibility:
     watchdog_failed: set[str] = field(default_factory=set)
     silent: dict[str, str] = field(default_factory=dict)
     lists_others: bool = False
+    in_maintenance: set[str] = field(default_factory=set)
 
 
 @runtime_checkable

@@ -38,7 +38,7 @@ from outlast._internal.places.attached.sync_mode import SyncPolicy
 from outlast._internal.postgres.servers.any_encoding import open_connection
 from outlast._internal.postgres.servers.remote_probe import one_line, servers_of
 from outlast._internal.postgres.servers.views import Connection, within
-from outlast._internal.systems.pg_auto_failover.monitor import WRITES, Monitor
+from outlast._internal.systems.pg_auto_failover.monitor import OUT, WRITES, Monitor
 from outlast._internal.systems.pg_auto_failover.section import (
     MONITOR_DATABASE,
     MONITOR_DEFAULTS,
@@ -69,6 +69,9 @@ FROM pgautofailover.formation f WHERE f.formationid = %s
 _ROLES: Final = b"""
 SELECT nodename, candidatepriority, replicationquorum FROM pgautofailover.node
 WHERE formationid || '/' || groupid = %s AND goalstate <> 'dropped' ORDER BY nodeid
+"""
+_IN_STATES: Final = b"""
+SELECT nodename FROM pgautofailover.node WHERE formationid || '/' || groupid = %s AND goalstate::text = ANY(%s)
 """
 _SETTINGS: Final = b"""
 SELECT split_part(name, '.', 2), setting FROM pg_settings WHERE name LIKE 'pgautofailover.%'
@@ -265,8 +268,10 @@ class OutsideMonitor(Monitor):
         return await self._query(_ROLES, scope)
 
     async def eligibility(self, nodes: Sequence[AttachedNode]) -> Eligibility:
-        """Return the nodes that are never promoted (candidate priority 0). Raises the same errors as ``members``."""
-        return Eligibility({as_name(name) for name, priority, _votes in await self.roles() if not priority})
+        """Return the nodes that have priority 0 or are in maintenance. Raises the same errors as ``members``."""
+        barred = {as_name(name) for name, priority, _votes in await self.roles() if not priority}
+        rows = await self._query(_IN_STATES, (await self.leadership()).scope, list(OUT))
+        return Eligibility(barred, in_maintenance={as_name(name) for (name,) in rows})
 
     async def timeouts(self) -> dict[str, int]:
         """Return the monitor's values for the keys of ``MONITOR_DEFAULTS``. Raises the same errors as ``members``."""
