@@ -9,7 +9,7 @@ x-node: &node
 
 services:
   monitor:
-    build: {context: ., network: host}
+    build: .
     image: clinic
     restart: unless-stopped
     command: pg_autoctl create monitor --auth trust --ssl-self-signed --run
