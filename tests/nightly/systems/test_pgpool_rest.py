@@ -199,6 +199,9 @@ async def test_an_invalidated_cache_no_longer_hides_a_write_made_past_the_balanc
     assert await ask("pgpool", read) == (1,)
     assert api.post("/cache/invalidate").json()["changed"] is True
     assert await ask("pgpool", read) == (2,)
+    await ask("pgpool", "UPDATE cached SET x = 3")
+    await write("SELECT", 3)
+    assert await ask("pgpool", read) == (3,)  # a write through the balancer invalidates the cache itself
 
 
 @pytest.mark.slow
