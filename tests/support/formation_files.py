@@ -27,6 +27,7 @@ _KEEPER = f"""\
 role = keeper
 monitor = postgres://autoctl_node:Canary@mon:5432/pg_auto_failover
 formation = default
+group = 0
 name = {{name}}
 hostname = {{host}}
 nodekind = standalone
