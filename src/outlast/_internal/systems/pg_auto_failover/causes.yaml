@@ -176,6 +176,19 @@ rules:
         risk: none
     permanent: true
 
+  - id: follows-without-rewind
+    explains: [node-behind]
+    cause: >-
+      Another failover began before the former primary {node} had been rewound. pg_autoctl then made it a standby
+      without a rewind, although it has WAL that the new primary never received.
+    when:
+      - {log: pg_autoctl, node: subject, at: until-end, match: 'FSM transition from "demoted" to "report_lsn"'}
+      - {log: postgresql, node: subject, match: 'is not a child of this server|forked off current database system|does not contain minimum recovery'}
+    remedy:
+      - text: Drop {node} with pg_autoctl drop node, and create it again with an empty data directory.
+        risk: Commits that exist only on this node are lost for good, so copy its data directory first.
+    permanent: true
+
   - id: rejoin-login-refused
     explains: [node-behind]
     cause: 'pg_autoctl could neither rewind {node} nor copy the new primary, because its login failed: {reason}.'

@@ -25,6 +25,7 @@ from outlast._internal.places.as_written.remedies.unit_fixes import (
 from outlast._internal.results.history.assessment import FindingKind
 
 _HOST_LOSSES: Final = ("host_power_off", "host_frozen", "net_partition")
+_SHUTDOWNS: Final = ("host_shutdown", "stop_all_start_all", "service_stop")
 _UNAVAILABLE: Final = (FindingKind.SLOW_RECOVERY, FindingKind.NO_FAILOVER, FindingKind.NO_REJOIN)
 
 
@@ -41,6 +42,8 @@ def service_advice(spec: ClusterSpec, stack: Stack, symptom: ObservedSymptom) ->
     if symptom.kind not in _UNAVAILABLE:
         return None
     if symptom.kind is FindingKind.NO_REJOIN and (advice := _for_tied_patroni(stack, symptom.drill)):
+        return advice
+    if "follows-without-rewind" in symptom.causes and (advice := _for_unclean_stop(stack, symptom.drill)):
         return advice
     is_reboot = any(entry.fault == "host_shutdown" for entry in symptom.drill.timeline)
     if is_reboot or "not-started-at-boot" in symptom.causes:
@@ -117,6 +120,22 @@ def _for_tied_patroni(stack: Stack, drill: DrillSpec) -> ServiceAdvice | None:
                     f"{key}= in {patroni.unit.name}.service with Wants= and After=."
                 )
     return None
+
+
+def _for_unclean_stop(stack: Stack, drill: DrillSpec) -> ServiceAdvice | None:
+    """Return advice if systemd has stopped pg_autoctl by signalling all of PostgreSQL's processes too."""
+    units = [
+        service.unit for service in running(stack, "pg_autoctl") if not service.unit.get(COMPOSE_SERVICE)
+    ]
+    signals_all = any(unit.get("KillMode", "control-group") == "control-group" for unit in units)
+    if not signals_all or not any(entry.fault in _SHUTDOWNS for entry in drill.timeline):
+        return None
+    text = (
+        f"Set KillMode=mixed in {units[0].name}.service. Otherwise systemd ends the WAL senders before they have "
+        "sent the last checkpoint, so even a planned shutdown needs a rewind."
+    )
+    cost = "A primary's shutdown waits for its standbys. One that has crashed can still miss its rewind."
+    return ServiceAdvice(text, (Remedy({"unit.pg_autoctl.KillMode": "mixed"}, cost),))
 
 
 def _for_disabled_units(stack: Stack) -> ServiceAdvice | None:

@@ -1,4 +1,4 @@
-"""Builds the fix for a service that is not restarted after a crash.
+"""Builds the fix for a service that is not restarted after a crash, or is not stopped cleanly.
 
 The fix is a systemd drop-in, which also works for a unit that comes from a package.
 """
@@ -63,15 +63,25 @@ def _settings(service: HostService) -> dict[str, object]:
     return {f"unit.{service.program}.{key}": value for key, value in _missing_directives(service).items()}
 
 
+def _directives_in(settings: Mapping[str, object], service: HostService) -> dict[str, object]:
+    """Return the directives that a fix adds to a service's unit."""
+    directives = _missing_directives(service) if _settings(service).keys() & settings.keys() else {}
+    if mode := settings.get(f"unit.{service.program}.KillMode"):
+        directives["KillMode"] = mode
+    return directives
+
+
 def drop_in_changes(stack: Stack, settings: Mapping[str, object]) -> list[ConfigChange]:
-    """Return the systemd drop-ins to create for the `settings` from ``restart_remedy``. Raises UnavailableError."""
+    """Return the systemd drop-ins to create for a fix's `settings`. Raises UnavailableError."""
     changes: dict[Path, ConfigChange] = {}
     for program in sorted(PROGRAMS):
-        services = [own for own in slow_to_restart(stack, program) if _settings(own).keys() & settings.keys()]
+        services = [own for own in running(stack, program) if _directives_in(settings, own)]
         for service in services:
             # Files that are not arranged by host get one drop-in for all hosts.
             served = [service] if stack.is_by_host else services
-            directives = {key: value for own in served for key, value in _missing_directives(own).items()}
+            directives = {
+                key: value for own in served for key, value in _directives_in(settings, own).items()
+            }
             text = "[Service]\n" + "".join(f"{key}={value}\n" for key, value in directives.items())
             name = f"{service.unit.name}.service.d/{_drop_in_name(services)}"
             file = _drop_in_directory(stack, service) / name
