@@ -99,15 +99,16 @@ def test_with_a_shipped_env_file_a_failover_takes_under_30_s(tmp_path):
         "--set=ports={}",
     )
     assert up.code == 0, up.err
+    settings = ["--set=checks.outage_s=30", "--set=workload.append.rate=30/s"]
     try:
         for fault in (
-            "fault: net_partition, heal: 35s, params: {kind: isolate, clients: none}",
+            "fault: net_partition, heal: 32s, params: {kind: isolate, clients: none}",
             "fault: host_power_off, heal: after_failover",
             "fault: process_stop, heal: after_failover, params: {process: manager}",
         ):
             step = f"timeline.0={{at: 2s, on: primary, {fault}}}"
             done = outlast(
-                "drill", "primary-partition", "--lab=clinic", "--set", step, "--set=checks.outage_s=30"
+                "drill", "primary-partition", "--lab=clinic", "--set", step, *settings
             )
             assert done.code == 0, done.out + done.err
     finally:

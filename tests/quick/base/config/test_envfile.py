@@ -65,20 +65,20 @@ def test_pg_autoctl_timeouts_take_effect(tmp_path):
 @pytest.mark.parametrize("name", [".env.test", ".env.prod"])
 def test_the_shipped_files_leave_a_margin_below_30_s_and_are_exported(name):
     spec = load_env_file(EXAMPLES / name).applied_to(load_cluster("pg_auto_failover"))
-    assert outage_model(spec).outage_s == 25
+    assert outage_model(spec).outage_s == 22
     exported = repr(parts(spec, {}))
-    assert "pgautofailover.primary_demote_timeout = 8000" in exported
+    assert "pgautofailover.primary_demote_timeout = 5000" in exported
     assert "timeout.network_partition_timeout 3" in exported
-    assert "10000ms" in exported
+    assert "7000ms" in exported
     assert FAST_URI in exported
 
 
 def test_set_overrides_the_timeouts_of_an_env_file():
-    sets = ["pg_auto_failover={primary_demote_timeout: 5000}", "postgresql.parameters.wal_sender_timeout=7s"]
+    sets = ["pg_auto_failover={primary_demote_timeout: 9000}", "postgresql.parameters.wal_sender_timeout=9s"]
     env = load_env_file(EXAMPLES / ".env.test").without_timeouts_in(sets)
     spec = env.applied_to(load_cluster("pg_auto_failover", sets))
-    assert outage_model(spec).outage_s == 22
-    assert spec.postgresql.parameters["wal_sender_timeout"] == "7s"
+    assert outage_model(spec).outage_s == 26
+    assert spec.postgresql.parameters["wal_sender_timeout"] == "9s"
 
 
 def test_the_schema_can_be_left_out_or_asked_for(tmp_path):
