@@ -72,7 +72,7 @@ def test_pressing_switchover_moves_the_primary_of_a_real_cluster(
     assert "token" not in page.url
     assert serious(page, axe) == []
     press(page, "Switchover…")
-    page.wait_for_selector("#log li:has-text('is now the primary on timeline')", timeout=scaled(60_000))
+    page.wait_for_selector("#log li:has-text('primary on timeline 2')", timeout=scaled(60_000))
     page.wait_for_selector("#whole.good", timeout=scaled(60_000))
     after = served.ask("api/v1/labs/lab")[1]["primary"]
     assert after != before

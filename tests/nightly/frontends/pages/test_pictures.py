@@ -81,7 +81,7 @@ def test_the_live_page_while_a_primary_is_cut_off(
             assert status == 202
             page.wait_for_selector("#log li.fault", timeout=scaled(60_000))
             page.wait_for_selector("#topology .cut")
-            page.wait_for_selector("#log li:has-text('is now the primary')", timeout=scaled(60_000))
+            page.wait_for_selector("#log li:has-text('primary on timeline 2')", timeout=scaled(60_000))
             page.wait_for_timeout(6_000)  # so that the charts show the workload after the failover
             assert page.evaluate("document.documentElement.scrollWidth") <= page.viewport_size["width"]
             save_picture(page, "live-light", state, until="section:has(#log)")

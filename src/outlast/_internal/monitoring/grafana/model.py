@@ -142,6 +142,14 @@ def state_labels(
     return timeline(title, about, f"max by (node) ({numbered})", tuple(states.values()))
 
 
+def without_stale_states(panel: DashboardPanel) -> DashboardPanel:
+    """Return a state panel that shows a node in red while its manager is down, instead of its last reported state."""
+    (query,) = panel.queries
+    down = PanelState(max(state.value for state in panel.states) + 1, "not reporting", "red")
+    expr = f"max by (node) (outlast_manager_up == 0) + {down.value} or max by (node) ({query.expr})"
+    return replace(panel, queries=(Query(expr, query.legend),), states=(*panel.states, down))
+
+
 def side_by_side(*panels: DashboardPanel) -> tuple[DashboardPanel, ...]:
     """Return the panels with equal widths that fill one line."""
     return tuple(replace(panel, width=COLUMNS // len(panels)) for panel in panels)

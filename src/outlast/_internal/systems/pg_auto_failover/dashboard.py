@@ -16,6 +16,7 @@ from outlast._internal.monitoring.grafana.model import (
     PanelState,
     StateColor,
     timeline,
+    without_stale_states,
 )
 from outlast._internal.systems.pg_auto_failover.exporter import STATE_CODES, UNKNOWN
 
@@ -54,11 +55,13 @@ BOARD: Final = Dashboard(
                         PanelState(-1, "unknown", "gray"),
                     ),
                 ),
-                timeline(
-                    "Reported state",
-                    "The state that each node reports to the monitor.",
-                    "pg_auto_failover_node_state_reported_state_code",
-                    _STATES,
+                without_stale_states(
+                    timeline(
+                        "Reported state",
+                        "The state that each node reports to the monitor.",
+                        "pg_auto_failover_node_state_reported_state_code",
+                        _STATES,
+                    )
                 ),
                 WRITES,
                 timeline(

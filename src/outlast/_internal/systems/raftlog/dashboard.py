@@ -12,6 +12,7 @@ from outlast._internal.monitoring.grafana.model import (
     PanelState,
     Query,
     one,
+    side_by_side,
     timeline,
 )
 
@@ -46,7 +47,7 @@ BOARD: Final = Dashboard(
         ),
         DashboardRow(
             "Elections",
-            (
+            side_by_side(
                 one("Term", "The current Raft term of each node.", "raft_current_term", "node {{node_id}}"),
                 one(
                     "Elections won",
@@ -95,8 +96,8 @@ BOARD: Final = Dashboard(
                 one(
                     "Follower lag",
                     "Entries that each follower has not stored yet.",
-                    "raft_peer_lag_entries",
-                    "peer {{peer}}",
+                    "max by (peer) (raft_peer_lag_entries)",
+                    "node {{peer}}",
                 ),
                 one(
                     "Append latency",
@@ -116,7 +117,7 @@ BOARD: Final = Dashboard(
         ),
         DashboardRow(
             "Snapshots and log",
-            (
+            side_by_side(
                 one(
                     "Snapshots taken",
                     "Number of snapshots that each node has taken.",

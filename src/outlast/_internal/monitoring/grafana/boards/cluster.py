@@ -22,6 +22,7 @@ from outlast._internal.monitoring.grafana.model import (
     side_by_side,
     state_labels,
     timeline,
+    without_stale_states,
 )
 
 _NODE_STATE: Final = state_labels(
@@ -30,7 +31,7 @@ _NODE_STATE: Final = state_labels(
     "outlast_manager_state",
     {  # the states of Patroni, pg_auto_failover and Pgpool-II
         "running|primary|wait_primary|single|secondary|(up|waiting) .*": PanelState(0, "running", "green"),
-        "stopped|demoted|(down|quarantine) .*": PanelState(1, "down", "red"),
+        "stopped|demoted": PanelState(1, "down", "red"),
         "crashed|.* failed.*": PanelState(2, "failed", "red"),
         "not a member": PanelState(3, "not a member", "red"),
         "unknown": PanelState(4, "unknown", "red"),
@@ -77,7 +78,9 @@ BOARD: Final = Dashboard(
     (
         DashboardRow("Summary", SUMMARY),
         DashboardRow(
-            "Nodes", side_by_side(WRITES, ROLE, NODE_UP) + side_by_side(_NODE_STATE, _MANAGER_UP, TIMELINE)
+            "Nodes",
+            side_by_side(WRITES, ROLE, NODE_UP)
+            + side_by_side(without_stale_states(_NODE_STATE), _MANAGER_UP, TIMELINE),
         ),
         DashboardRow(
             "Replication",
