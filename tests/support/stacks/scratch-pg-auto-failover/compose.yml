@@ -4,7 +4,6 @@ x-node: &node
   command: pg_autoctl create postgres --auth trust --ssl-self-signed --pg-hba-lan --run
   environment:
     PGUSER: clinic
-    PGDATABASE: clinic
     PG_AUTOCTL_MONITOR: postgres://autoctl_node@monitor/pg_auto_failover
 
 services:

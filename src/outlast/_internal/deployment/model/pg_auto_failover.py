@@ -67,8 +67,13 @@ class AutoctlNode:
 
     @property
     def name(self) -> str:
-        """The node's name on the monitor, or else its host's name."""
-        return self["pg_autoctl.name"].text or self.settings.host or self.hostname
+        """The node's name on the monitor, or else its host's name.
+
+        After an interrupted creation, the name that the monitor chose is only in ``backup_directory``.
+        """
+        folder = self["replication.backup_directory"].text.rpartition("/")[2]
+        chosen = folder if folder.startswith("node_") else ""
+        return self["pg_autoctl.name"].text or chosen or self.settings.host or self.hostname
 
     @property
     def hostname(self) -> str:
