@@ -1358,6 +1358,22 @@ monitor-waits-for-a-primary-that-was-changing-state:
     - [41.7, 95.6, "monitor", "postgresql", "[539] LOG:  Skipping candidate node 2 \"postgres-replica1\" (172.28.0.11:5432), which is unhealthy"]
     - [46.3, 95.6, "monitor", "postgresql", "[557] LOG:  Failover still in progress after 2 nodes reported their LSN and we are waiting for 1 nodes to report, activeNode is node 3 \"postgres-replica2\" (172.28.0.12:5432) and reported state \"report_lsn\""]
 
+monitor-replaces-a-primary-in-wait-primary:
+  system: pg_auto_failover
+  settings: {"sync": "on", "pg_auto_failover.replication-quorum": "on", "route": "libpq"}
+  kinds: {"monitor": "monitor"}
+  end_s: 31.0
+  finding: ["lost_writes", "190 of 313 acknowledged writes are lost (acknowledged from 3.7 s to 13.0 s); cause: async (184), rewound (6)", {"node": "postgres-primary"}]
+  write: [3.7, "postgres-primary", 1]
+  cause: failover-from-wait-primary
+  faults:
+    - [13.0, 26.9, "host_power_off", "postgres-primary", {}]
+  probes:
+    postgres-primary: [[0.0, "primary", 1], [14.0, "", 0]]
+    postgres-replica1: [[0.0, "standby", 1], [23.7, "primary", 2]]
+  lines:
+    - [3.6, 3.6, "monitor", "postgresql", "[252] LOG:  Setting goal state of node 1 \"postgres-primary\" (172.28.0.10:5432) to wait_primary because none of the standby nodes in the quorum are healthy at the moment."]
+
 monitor-waits-for-a-lost-standby:
   system: pg_auto_failover
   settings: {"sync": "on", "haproxy.shutdown_sessions": "on", "route": "libpq"}

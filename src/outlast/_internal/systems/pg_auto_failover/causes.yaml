@@ -145,14 +145,15 @@ rules:
       - {log: fault, node: subject, lasting: true, match: '^net_partition .*clients=none'}
       - {log: postgresql, node: monitor, match: *to-wait-primary}
     unless:
+      - {log: postgresql, node: monitor, at: second-half, match: *to-wait-primary}
       - {log: pg_autoctl, node: subject, match: 'we shut down PostgreSQL to prevent split brain'}
     quote: [*unhealthy]
     remedy:
       - text: >-
           Add tcp_user_timeout and keepalives to the monitor's URI on every node (pg_auto_failover.monitor_keepalives=1
-          in Outlast). An isolated primary then stops after wal_sender_timeout plus network_partition_timeout.
+          in Outlast). An isolated primary then stops after wal_sender_timeout plus network_partition_timeout. Keep that
+          sum below the time of a failover, and wal_sender_timeout at 5 s or more.
         risk: It stops even if no standby can replace it.
-    permanent: true
 
   - id: failover-from-wait-primary
     explains: [lost-writes]
