@@ -60,9 +60,6 @@ def _require_supported(node: AutoctlNode) -> None:
     if node.monitor_uri == "PG_AUTOCTL_DISABLED":
         reason = "this node's monitor is disabled, so nothing starts a failover"
         raise _refusal(node["pg_autoctl.monitor"], reason, "run: pg_autoctl enable monitor")
-    if not node.is_monitor and node["pg_autoctl.group"].text != "0":
-        reason = "group must be 0, as it is once a node has registered with its monitor"
-        raise _refusal(node["pg_autoctl.group"], reason)
 
 
 def _require_same_nodes(deployment: Deployment, file: str) -> None:
