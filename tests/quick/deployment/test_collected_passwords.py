@@ -351,3 +351,14 @@ def test_different_md5_hashes_of_one_user_stay_different(name: str, line: str) -
     hashes = {"db1": "1a" * 16, "db2": "2b" * 16, "db3": "1a" * 16}
     first, other, same = replaced({f"{host}/{name}": line.format(md5) for host, md5 in hashes.items()})
     assert first == same != other
+
+
+def test_a_password_in_pg_autoctl_cfg_runs_to_the_end_of_its_line():
+    files = [
+        ("/pg_autoctl.cfg", "[replication]\npassword = Canary #1 ;2\n"),
+        ("/.pgpass", "*:*:*:*:Canary #1 ;2\n"),
+    ]
+    passwords = Passwords(files)
+    config, passfile = (passwords.replaced(*file) for file in files)
+    assert "Canary" not in config
+    assert config.partition(" = ")[2] == passfile.rpartition(":")[2]

@@ -79,6 +79,11 @@ def hba(host, source):
     )
 
 
+def refused(*purposes):
+    login = {"host": "db1", "role": "replicator", "error": "no password supplied"}
+    return ("db3", "logins", [login | {"purpose": purpose} for purpose in purposes])
+
+
 def third_target(*last):
     rows = [("192.0.2.11", 6432, "L7OK"), ("192.0.2.12", 6432, "L7STS"), last]
     keys = ("backend", "address", "port", "check_status")
@@ -114,6 +119,10 @@ FENCE = "/usr/local/bin/fence.sh"
         ([("db2", "connections", 7000, "result", "timed out")], []),
         ([("db3", "logins", "replication", "error", "no pg_hba.conf entry")], ["error login-refused db3"]),
         ([("db3", "logins", "rewind", "error", "no pg_hba.conf entry")], ["warning rewind-refused db3"]),
+        ([refused("rebuild")], []),
+        ([refused("rewind", "rebuild")], ["error rejoin-refused db3", "warning rewind-refused db3"]),
+        ([("db3", "manager", "state", "secondary")], []),
+        ([("db3", "manager", "state", "maintenance")], ["error standby-not-secondary db3"]),
         ([("db2", "processes", "patroni", "is_suspended", True)], ["error process-suspended db2"]),
         ([MEMBERS, ("db3", "member_name", "db3")], []),
         ([MEMBERS, ("db3", "member_name", "db4")], ["error not-a-member db3"]),

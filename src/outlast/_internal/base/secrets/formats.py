@@ -24,6 +24,7 @@ _FILE_FORMATS: Final = (
     (r"pcppass", r"^(?:[^:\n]*+:){3}(?P<secret>[^\r\n]+)"),
     (r"passwd[^/]*$|pcp\.conf", r"^#?(?P<user>[^:\s]++):(?![x*!]?:)(?:TEXT)?(?P<secret>[^\r\n]+)"),
     (r"pgpool.*conf", r"password\d*\s*=\s*'TEXT(?P<secret>(?:''|[^'\n])+)"),
+    (r"pg_autoctl\.cfg", r"^[ \t]*+password[ \t]*+=[ \t]*+(?P<secret>[^\r\n]*\S)"),
     (r"haproxy", r"^[ \t#]*+user .*?password[ \t]+" + _QUOTED),
     (r"haproxy", r"^[ \t#]*+user .*?password[ \t]+(?P<secret>\S+)"),
     (r"netrc", r"(?<!\S)password\s+(?P<secret>[^\s\"]\S*)"),
