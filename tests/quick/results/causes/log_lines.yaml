@@ -218,6 +218,7 @@ from_source:
   pg_autoctl:
     - "ERROR Failed to become standby server, see above for details"
     - "fe_sendauth: no password supplied"
+    - "INFO  FSM transition from \"demoted\" to \"report_lsn\""
   etcd: # etcd 3.4, with the text of ENOSPC
     - "FATAL: failed to save Raft hard state and entries write member/wal/0000000000000000-0000000000000000.wal: no space left on device"
   client: # etcd 3.4, PostgreSQL 15 and psycopg
