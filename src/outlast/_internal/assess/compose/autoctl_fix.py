@@ -21,7 +21,7 @@ from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
 from outlast._internal.deployment.pg_autoctl_values import KEEPER_DEFAULTS, MONITOR_DEFAULTS
 
 _ATTEMPTS_MAX: Final = 300
-_KEEPER_START_S: Final = 5
+_START_S: Final = 5
 _LOCATIONS: Final = ("PGDATA", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_RUNTIME_DIR", "HOME")
 _FENCE: Final = "timeout.network_partition_timeout"
 _MONITOR_URI: Final = "pg_autoctl.monitor"
@@ -57,6 +57,8 @@ class AutoctlChange:
             return edits, None
         # A hook runs as soon as the container has started, when pg_autoctl may not have created the node yet.
         commands = " &&\n  ".join(" \\\n    ".join(parts) for parts in self._commands(unstated))
+        if self.node.is_monitor:  # the nodes start after this hook, and must not meet a half-created monitor
+            commands += f" &&\n  sleep {_START_S}"
         script = f"for attempt in $(seq {_ATTEMPTS_MAX}); do\n  {commands} && exit\n  sleep 1\ndone\nexit 1\n"
         command: list[JsonValue] = ["sh", "-c", script.replace("$", "$$")]
         return edits, {"user": self._user, "command": command}
@@ -103,7 +105,7 @@ class AutoctlChange:
             edits.append(f"{config} set {key} {value} >/dev/null")
             checks.append(f'test "$({config} get {key})" = {value}')
         is_created = f'test ! -e "$({self._program} show file --init)"'
-        return [is_created, *edits, f"{self._program} reload", f"sleep {_KEEPER_START_S}", *checks]
+        return [is_created, *edits, f"{self._program} reload", f"sleep {_START_S}", *checks]
 
     @property
     def _program(self) -> str:
@@ -114,7 +116,8 @@ class AutoctlChange:
         folder = posixpath.dirname(node["postgresql.pg_ctl"].text)
         program = "psql" if folder in self._path else posixpath.join(folder, "psql")
         host = ["-h", node["postgresql.host"].text] if node["postgresql.host"].text else []
-        login = ["-p", str(node.port), "-U", self._user, "-d", "postgres"]
+        database = "pg_auto_failover" if node.is_monitor else "postgres"
+        login = ["-p", str(node.port), "-U", self._user, "-d", database]
         return shlex.join([program, "-Xqw", "-v", "ON_ERROR_STOP=1", *host, *login])
 
     @property

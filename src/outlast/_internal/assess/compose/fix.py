@@ -186,9 +186,10 @@ def project_fix(
             return ProjectFix(obstacle="Outlast cannot upgrade Patroni in your image")
         else:
             return ProjectFix(obstacle=f"{file.replace('/', ':/', 1)} was not traced to your files")
+    monitor = containers[old.monitor.settings.host].service if old.monitor else ""
     fix.needs_recreation = bool(edits or restarted)
     try:
-        for source, text in _edited_files(sources, edits, restarted, fix.autoctl).items():
+        for source, text in _edited_files(sources, edits, restarted, fix.autoctl, monitor).items():
             diff = unified_diff(str(source), "".join(sources.lines[source]).encode(), text.encode()).text
             fix.files[source] = text.encode()
             fix.diffs.append(ConfigChange(relative_name(str(source)), diff))
@@ -202,7 +203,11 @@ def project_fix(
 
 
 def _edited_files(
-    sources: ProjectSources, edits: LineEdits, restarted: set[str], changes: Sequence[AutoctlChange]
+    sources: ProjectSources,
+    edits: LineEdits,
+    restarted: set[str],
+    changes: Sequence[AutoctlChange],
+    monitor: str,
 ) -> dict[Path, str]:
     """Return the new text of each file, with `edits`, the services' restart policies and their hooks."""
     hooks = {}
@@ -224,7 +229,22 @@ def _edited_files(
             texts[file] = with_block(text, ("services", service, "post_start"), [hook])
         elif hook not in existing:
             texts[file] = with_values(text, {("services", service, "post_start", len(existing)): hook})
+        if service != monitor:  # a node exits if the monitor's name is still unknown, and its hook then fails
+            texts |= _with_dependency(sources, texts, service, monitor)
     return texts
+
+
+def _with_dependency(
+    sources: ProjectSources, texts: Mapping[Path, str], service: str, needed: str
+) -> dict[Path, str]:
+    """Return the file with which a service starts after another, or {} if it already does."""
+    file, text, existing = _place_of(sources, texts, service, "depends_on")
+    if needed in (existing or ()):
+        return {}
+    path = ("services", service, "depends_on")
+    if isinstance(existing, Mapping):
+        return {file: with_values(text, {(*path, needed, "condition"): "service_started"})}
+    return {file: with_values(text, {(*path, len(existing or ())): needed})}
 
 
 def _place_of(
