@@ -35,7 +35,7 @@ def duties(site, step):
     done = outlast(
         "assess", str(site), "--only", step, "--accept", step, "--rto", "30s", "--json", timeout_s=800
     )
-    assert done.out, done.err
+    assert "coverage" in done.out, done.out + done.err
     return {(duty["host"], duty["duty"]): duty["state"] for duty in done.json["coverage"]}
 
 

@@ -71,7 +71,13 @@ def creation_script(stack: Stack, node: AutoctlNode, client_role: str) -> str:
     options = ["--pgdata", node.pgdata, "--pgport", str(node.port), *_security_options(node)]
     if pg_ctl := node["postgresql.pg_ctl"].text:
         options += ["--pgctl", pg_ctl]
-    if not node.is_monitor:
+    if node.is_monitor:
+        options += ["--hostname", node.hostname]
+        # pg_autoctl admits the nodes only to a monitor that has no pg_autoctl.cfg yet.
+        lines.append('[ -e "$given/data/pg_hba.conf" ] || rm "$config"')
+    else:
+        if not node["postgresql.hba_level"]:  # without it, pg_autoctl forgets the next two options
+            lines.append(r'sed -i "/^\[postgresql]/a hba_level = minimal" "$config"')
         priority = deployment.formation.priority(node.name)
         # The monitor refuses to start a formation with a node that it may not promote.
         options += ["--candidate-priority", str(PRIORITY_DEFAULT if is_first and not priority else priority)]

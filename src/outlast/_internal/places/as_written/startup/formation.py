@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+from collections.abc import Iterator
 from typing import Final, cast
 
 import psycopg
@@ -12,7 +13,7 @@ from outlast._internal.base.errors import RejectedFilesError
 from outlast._internal.base.sql_quoting import literal
 from outlast._internal.deployment.hosts import FIRST_BOOT
 from outlast._internal.deployment.model.deployment import Deployment
-from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
+from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode, FormationSettings
 from outlast._internal.lab.interfaces.wait import stop_polling
 from outlast._internal.places.as_written.running.managers import MonitoredStack
 from outlast._internal.places.as_written.startup.autoctl_scripts import creation_script
@@ -53,16 +54,8 @@ class FormationInstallation(Installation):
             await self._create(node)
         await super()._join_standbys()
         await self._wait(self._unhealthy, "the standbys to register", self._nodes)
-        name, count = literal(formation.name), formation.number_sync_standbys
-        if formation.stated:
-            await self._tell_monitor(
-                f"SELECT pgautofailover.set_formation_number_sync_standbys({name}, {count}) "
-                f"FROM pgautofailover.formation WHERE formationid = {name} AND number_sync_standbys <> {count}"
-            )
-        if not formation.priority(primary.name):
-            await self._tell_monitor(
-                f"SELECT pgautofailover.set_node_candidate_priority({name}, {literal(primary.name)}, 0)"
-            )
+        for query in _settings_queries(formation) if formation.stated else ():
+            await self._tell_monitor(query)
 
     async def _create(self, node: AutoctlNode) -> None:
         """Create a node, with the user's first-boot script if its host has one, and start its unit."""
@@ -110,3 +103,23 @@ class FormationInstallation(Installation):
 
 class FormationRehearsal(FormationInstallation, Rehearsal):
     """Rehearses the start of the monitor and the primary."""
+
+
+def _settings_queries(formation: FormationSettings) -> Iterator[str]:
+    """Yield the queries that change each setting that the nodes' registration has left at another value."""
+    in_formation = f"formationid = {literal(formation.name)}"
+    for node in formation.nodes:
+        values = {
+            "candidate_priority": formation.priority(node),
+            "replication_quorum": formation.is_in_quorum(node),
+        }
+        for key, value in values.items():
+            yield (
+                f"SELECT pgautofailover.set_node_{key}(formationid, nodename, {value}) FROM pgautofailover.node "
+                f"WHERE {in_formation} AND nodename = {literal(node)} AND {key.replace('_', '')} <> {value}"
+            )
+    count = formation.number_sync_standbys
+    yield (
+        f"SELECT pgautofailover.set_formation_number_sync_standbys(formationid, {count}) "
+        f"FROM pgautofailover.formation WHERE {in_formation} AND number_sync_standbys <> {count}"
+    )

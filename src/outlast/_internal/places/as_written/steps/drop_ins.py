@@ -27,15 +27,14 @@ def drop_in_steps(after: Stack, diffs: Mapping[str, str]) -> list[str]:
                     commands.setdefault(service.program, {})[host.name] = _command(service, path)
     steps = []
     for program, by_host in commands.items():
-        steps += host_steps(
-            f"Have systemd restart {program} after a crash. It keeps running meanwhile.", by_host
-        )
+        steps += host_steps(f"Add a drop-in to the unit of {program}. It keeps running meanwhile.", by_host)
     return steps
 
 
 def _command(service: HostService, path: str) -> list[str]:
-    """Return the shell lines that write a drop-in if it is missing, and then check systemd's ``Restart`` value."""
+    """Return the shell lines that write a drop-in if it is missing, and then check that systemd has read it."""
     file, unit = shlex.quote(path), shlex.quote(service.unit.name)
+    keys = filter(service.unit.get, ("Restart", "KillMode"))
     return [
         "umask 022",
         f"mkdir -p {shlex.quote(str(PurePosixPath(path).parent))}",
@@ -43,5 +42,5 @@ def _command(service: HostService, path: str) -> list[str]:
         *service.host.text(path).splitlines(),
         "END",
         "systemctl daemon-reload",
-        f"systemctl show -p Restart {unit} | grep -qx Restart={service.unit.get('Restart')}",
+        *(f"systemctl show -p {key} {unit} | grep -qx {key}={service.unit.get(key)}" for key in keys),
     ]
