@@ -157,7 +157,7 @@ def project_fix(
     old, new = (Deployment.of(stack_of(cluster)) for cluster in (spec, fixed))
     dynamic = changed_keys(old.patroni.dynamic.document, new.patroni.dynamic.document)
     fix = ProjectFix(dynamic=dynamic, autoctl=autoctl_changes(old, new, containers), rollout=rollout)
-    edits, restarted = LineEdits(), set[str]()
+    edits, drop_ins = LineEdits(), dict[str, dict[str, str]]()
     if node := next((member for member in members if "patroni" in member.programs), None):
         command = patronictl_command(node.programs["patroni"])
         options = command[-2:] if command[-2:-1] == ["-c"] else []
@@ -174,7 +174,7 @@ def project_fix(
         if fix.autoctl and (file == FORMATION_FILE or _SET_BY_COMMANDS.search(file)):
             continue
         if container and f"{UNITS}/" in file and file.endswith(".conf"):
-            restarted.add(container.service)
+            drop_ins[container.service] = dict(line.partition("=")[::2] for line in added)
         elif container and (traced := sources.trace(Path(path), text, container.environment)):
             edits |= traced
             fix.expected[file] = added
@@ -187,9 +187,9 @@ def project_fix(
         else:
             return ProjectFix(obstacle=f"{file.replace('/', ':/', 1)} was not traced to your files")
     monitor = containers[old.monitor.settings.host].service if old.monitor else ""
-    fix.needs_recreation = bool(edits or restarted)
+    fix.needs_recreation = bool(edits or drop_ins)
     try:
-        for source, text in _edited_files(sources, edits, restarted, fix.autoctl, monitor).items():
+        for source, text in _edited_files(sources, edits, drop_ins, fix.autoctl, monitor).items():
             diff = unified_diff(str(source), "".join(sources.lines[source]).encode(), text.encode()).text
             fix.files[source] = text.encode()
             fix.diffs.append(ConfigChange(relative_name(str(source)), diff))
@@ -205,11 +205,11 @@ def project_fix(
 def _edited_files(
     sources: ProjectSources,
     edits: LineEdits,
-    restarted: set[str],
+    drop_ins: Mapping[str, Mapping[str, str]],
     changes: Sequence[AutoctlChange],
     monitor: str,
 ) -> dict[Path, str]:
-    """Return the new text of each file, with `edits`, the services' restart policies and their hooks."""
+    """Return the new text of each file, with `edits`, the directives of each service's drop-in, and the hooks."""
     hooks = {}
     for change in changes:
         stated, hook = change.in_project(sources)
@@ -217,9 +217,12 @@ def _edited_files(
         if hook:
             hooks[change.container.service] = hook
     texts = sources.edited(edits)
-    for service in sorted(restarted):
-        file, text, _policy = _place_of(sources, texts, service, "restart")
-        texts[file] = with_values(text, {("services", service, "restart"): RESTART_POLICY})
+    for service, directives in sorted(drop_ins.items()):
+        if "Restart" in directives:
+            file, text, _policy = _place_of(sources, texts, service, "restart")
+            texts[file] = with_values(text, {("services", service, "restart"): RESTART_POLICY})
+        if "Environment" in directives:
+            texts |= _with_variable(sources, texts, service, directives["Environment"])
     for service, hook in hooks.items():
         file, text, existing = _place_of(sources, texts, service, "post_start")
         # Services may inherit from each other, and a hook that was just added to another must not run here.
@@ -232,6 +235,17 @@ def _edited_files(
         if service != monitor:  # a node exits if the monitor's name is still unknown, and its hook then fails
             texts |= _with_dependency(sources, texts, service, monitor)
     return texts
+
+
+def _with_variable(
+    sources: ProjectSources, texts: Mapping[Path, str], service: str, assignment: str
+) -> dict[Path, str]:
+    """Return the file with which a service has a variable, given as ``NAME=VALUE``."""
+    file, text, existing = _place_of(sources, texts, service, "environment")
+    path, (name, _, value) = ("services", service, "environment"), assignment.partition("=")
+    if not isinstance(existing, list):
+        return {file: with_values(text, {(*path, name): value})}
+    return {} if assignment in existing else {file: with_values(text, {(*path, len(existing)): assignment})}
 
 
 def _with_dependency(

@@ -18,6 +18,7 @@ from outlast._internal.places.as_written.production.client_path import PathServi
 from outlast._internal.places.as_written.remedies.unit_fixes import (
     COMPOSE_SERVICE,
     RESTART_POLICY,
+    RUNTIME_DIRECTORY,
     is_container,
     restart_remedy,
     slow_to_restart,
@@ -43,6 +44,10 @@ def service_advice(spec: ClusterSpec, stack: Stack, symptom: ObservedSymptom) ->
         return None
     if symptom.kind is FindingKind.NO_REJOIN and (advice := _for_tied_patroni(stack, symptom.drill)):
         return advice
+    if "stale-pid-file" in symptom.causes:
+        cost = "Commands such as pg_autoctl reload need XDG_RUNTIME_DIR too; docker exec passes it on."
+        is_copy = any(service.unit.get(COMPOSE_SERVICE) for service in running(stack, "pg_autoctl"))
+        return ServiceAdvice("", (Remedy({RUNTIME_DIRECTORY: "/dev/shm"}, cost),) if is_copy else ())
     if "follows-without-rewind" in symptom.causes and (advice := _for_unclean_stop(stack, symptom.drill)):
         return advice
     is_reboot = any(entry.fault == "host_shutdown" for entry in symptom.drill.timeline)

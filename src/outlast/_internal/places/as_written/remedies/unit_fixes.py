@@ -24,6 +24,8 @@ RESTART_SECTIONS: Final = ("unit", "services")
 COMPOSE_SERVICE: Final = "ComposeService"
 """The custom unit directive that holds the Compose service's name, in a unit made from a running container."""
 RESTART_POLICY: Final = "unless-stopped"
+RUNTIME_DIRECTORY: Final = "services.pg_autoctl.XDG_RUNTIME_DIR"
+"""The setting that moves the PID file in every container that runs pg_autoctl."""
 _RESTARTS_AFTER_KILL: Final = ("always", "on-failure", "on-abnormal", "on-abort")
 _PROMPT_S: Final = 1
 _DROP_INS: Final = ("restart.conf", "zz-restart.conf")
@@ -68,6 +70,8 @@ def _directives_in(settings: Mapping[str, object], service: HostService) -> dict
     directives = _missing_directives(service) if _settings(service).keys() & settings.keys() else {}
     if mode := settings.get(f"unit.{service.program}.KillMode"):
         directives["KillMode"] = mode
+    if service.program == "pg_autoctl" and RUNTIME_DIRECTORY in settings:
+        directives["Environment"] = f"XDG_RUNTIME_DIR={settings[RUNTIME_DIRECTORY]}"
     return directives
 
 
