@@ -49,9 +49,10 @@ def test_the_commands_and_the_patch_both_shorten_a_slow_failover() -> None:
 
         assert done.code == 1, done.out + done.err
         assert "a fix passed the selected failures" in " ".join(done.out.split()), done.out
+        assert "+    XDG_RUNTIME_DIR: /dev/shm" in done.out  # the former primary found its old PID file
         assert timeouts() == (30_000, 20)
         for line in map(str.strip, done.out.splitlines()):
-            if line.startswith(("cd ", "git apply")):
+            if line.startswith(("cd ", "git apply")) and "SERVICE" not in line:
                 subprocess.run(["sh", "-c", line], check=True)
         demote_ms, fence_s = timeouts()
         assert demote_ms < 30_000 and fence_s < 20

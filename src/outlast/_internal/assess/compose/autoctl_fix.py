@@ -81,13 +81,22 @@ class AutoctlChange:
             if scope == "timeout" or key == _MONITOR_URI:
                 in_file.append(key)
             elif scope in ("node", "formation"):
-                on_monitor.append(f"{self._program} set {scope} {name.replace('_', '-')} {value}")
+                on_monitor.append(self._set_command(scope, name, value))
             else:
                 statements.append(f"-c {_double_quoted(f'ALTER SYSTEM SET {key} = {_literal(value)}')}")
         commands = [*self._file_commands(in_file), *on_monitor] if in_file else on_monitor
         if commands and (variables := self._variables()):
             commands.insert(0, shlex.join(["export", *variables]))
         return [[self._psql(), *statements, '-c "SELECT pg_reload_conf()"'], *([line] for line in commands)]
+
+    def _set_command(self, scope: str, name: str, value: str) -> str:
+        """Return the command that changes a setting of the node or its formation."""
+        options = shlex.join(["--pgdata", self.node.pgdata, "--formation", self.node.formation])
+        if scope == "node" and self.node.name.startswith("node_"):  # it may be unnamed; see AutoctlNode.name
+            get = f"{self._program} config get"
+            chosen = f'basename "$({get} replication.backup_directory)"'
+            options += f' --name "$({get} pg_autoctl.name | grep . || {chosen})"'
+        return f"{self._program} set {scope} {name.replace('_', '-')} {options} {value}"
 
     def _file_commands(self, keys: Sequence[str]) -> list[str]:
         """Return the commands that edit pg_autoctl.cfg.

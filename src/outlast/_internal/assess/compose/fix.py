@@ -42,8 +42,8 @@ _REDEPLOY: Final = (
 _BUILD: Final = f"{FIRST} Build the unedited project, so that the dry run notices if its image has changed"
 _RECREATE: Final = ("up", "-d", "--build", "--force-recreate", "--no-deps", "SERVICE")
 _HOOKS: Final = (
-    "The patch keeps those settings in new containers; post_start needs Compose 2.30. The next docker compose up "
-    "recreates the changed containers, which erases any data that is not on a volume."
+    "The patch keeps those settings in new containers. A post_start hook needs Compose 2.30. The next "
+    "docker compose up recreates the changed containers, which erases any data that is not on a volume."
 )
 _SET_BY_COMMANDS: Final = re.compile(r"/(pg_autoctl\.cfg|postgresql(\.auto)?\.conf)$")
 _NOT_BUILT: Final = (
