@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from copy import deepcopy
 from typing import Final
 
 from outlast._internal.base.config.importers.base import Source
@@ -45,7 +46,7 @@ def read_formation(source: Source) -> dict[tuple[str, str], FileSetting]:
 
 def with_formation_value(text: str, at: FileSetting, value: int) -> str:
     """Return the text with one value changed, laid out as pg_autoctl prints it."""
-    document = json.loads(text)
+    document = deepcopy(read_yaml(Source(at.file, text), "formation").data)
     section, index, key = at.path
     document[section][index][key] = json.dumps(value)
     return json.dumps(document, indent=4, ensure_ascii=False) + "\n"

@@ -82,6 +82,10 @@ def creation_script(stack: Stack, node: AutoctlNode, client_role: str) -> str:
         # The monitor refuses to start a formation with a node that it may not promote.
         options += ["--candidate-priority", str(PRIORITY_DEFAULT if is_first and not priority else priority)]
         options += ["--replication-quorum", str(deployment.formation.is_in_quorum(node.name)).lower()]
+        # If an old file lacks one of these keys, pg_autoctl overruns a buffer and zeroes those two options.
+        for key, value in (("auth_method", "skip"), ("hba_level", "minimal")):
+            if not node[f"postgresql.{key}"]:
+                lines.append(join(["sed", "-i", rf"/^\[postgresql\]/a {key} = {value}", node.service.config]))
         lines.append(f"export PG_AUTOCTL_MONITOR={quote(node.monitor_uri)}")
         # An administrator would pass the passwords to this one command. The unit does not get them.
         passwords = "".join(pgpass_line(login.user, login.password) for login in formation_logins(stack))
