@@ -13,7 +13,7 @@ from outlast._internal.base.config import load_cluster
 from outlast._internal.frontends.web.lab_snapshot import LabSnapshot, NodeSnapshot, OpenFault, log_entries
 from outlast._internal.frontends.web.lab_watch import LabWatch, link_states
 from outlast._internal.lab.clusters import lookup
-from outlast._internal.lab.interfaces.base import Cluster, NodeView, Role
+from outlast._internal.lab.interfaces.base import Cluster, ClusterView, NodeView, Role
 from outlast._internal.lab.net.base import Conditions, Rule
 from outlast._internal.results.history.live import Live
 
@@ -115,10 +115,11 @@ async def test_the_leader_of_a_system_without_postgresql_is_shown_as_its_primary
         NodeView(node.name, role, node.address, 2379, None, "running", True, sync=sync)
         for node, role in zip(spec.nodes, (other_role, Role.PRIMARY, Role.STANDBY), strict=True)
     ]
-    view = SimpleNamespace(nodes=nodes, primary=leader, ready=True)
-    cluster = cast(Cluster, SimpleNamespace(spec=spec, view=AsyncMock(return_value=view)))
+    view = ClusterView(nodes=tuple(nodes), primary=leader, ready=True)
+    lab = SimpleNamespace(published={})
+    cluster = cast(Cluster, SimpleNamespace(spec=spec, lab=lab, view=AsyncMock(return_value=view)))
     # The poller returns when the members change.
-    monkeypatch.setattr(lookup, "attach", lambda *_: SimpleNamespace(spec=load_cluster("streaming")))
+    monkeypatch.setattr(lookup, "attach", lambda *_: SimpleNamespace(spec=load_cluster("streaming"), lab=lab))
     watch = LabWatch("lab", lambda *_: None)
     watch._begin(cluster)
     await watch._poll_members(cluster)
