@@ -112,6 +112,8 @@ def test_the_metric_and_the_alert_cover_the_clients_outage(system: str, port: in
     for series in recorded(port, "outlast_node_timeline"):
         timelines = [int(value) for _, value in series["values"]]
         assert timelines == sorted(timelines), series["metric"]
+    if system == "pgpool":
+        assert max(times(port, "outlast_manager_up", "1")) > end, "a dead backend must not hide the others"
     if system == "pg_auto_failover":  # The queries and legends of the dashboard in saifoufa1/PostgresSQL-HA.
         assert len(recorded(port, 'pg_auto_failover_node_state_health_code{nodename!=""}')) == 3
         assert len(recorded(port, 'pg_auto_failover_node_state_reported_state_code{nodename!=""}')) == 3

@@ -1,4 +1,4 @@
-"""The exporter's probe for Pgpool-II's backends. Source: Pgpool-II 4.3 manual, "SHOW POOL_NODES"."""
+"""The exporter's probe for Pgpool-II's backends. Source: Pgpool-II 4.3 manual, "SHOW POOL_BACKEND_STATS"."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ from outlast._internal.monitoring.exporter.probes import ManagerMetric, SystemPr
 from outlast._internal.monitoring.exporter.sql_probe import SqlProbe
 from outlast._internal.monitoring.exporter.state import ManagerSample
 
-_QUERY: Final = "SHOW POOL_NODES"
+_QUERY: Final = "SHOW POOL_BACKEND_STATS"
+"""SHOW POOL_NODES would contact each backend, and so exceed the timeout while a host is off."""
 _UP: Final = ("up", "waiting")
 """The statuses of an attached backend. ``waiting`` means that it has no connections yet."""
 
@@ -37,14 +38,14 @@ class PgpoolProbe:
         names = {node.address: node.name for node in self._config.nodes}
         with contextlib.suppress(psycopg.Error, OSError, KeyError, ValueError, IndexError):
             for row in await self._probe.rows(_QUERY):
-                # node_id, hostname, port, status, pg_status, lb_weight, role, pg_role, select_cnt, …
-                samples[names[str(row[1])]] = backend_sample(str(row[3]), str(row[6]), int(row[8]))
+                # node_id, hostname, port, status, role, select_cnt, …
+                samples[names[str(row[1])]] = backend_sample(str(row[3]), str(row[4]), int(row[5]))
         nobody = ManagerSample(False, "unknown", can_promote=False)
         return {node.name: samples.get(node.name, nobody) for node in self._config.nodes}
 
 
 def backend_sample(status: str, role: str, selects: int) -> ManagerSample:
-    """Convert one row of SHOW POOL_NODES to a sample."""
+    """Convert one row of SHOW POOL_BACKEND_STATS to a sample."""
     return ManagerSample(
         is_up=status in _UP,
         state=f"{status} {role}",
