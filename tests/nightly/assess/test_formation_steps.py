@@ -21,7 +21,7 @@ PLACES = {"one node": ["db2"], "every node": list(NODES), "the monitor": ["mon"]
 async def run(cluster, host, *argv, user="postgres"):
     done = await run_on(cluster.lab.hosts[host], *argv, user=user, timeout_s=90)
     assert done.code == 0, (host, argv, done.stdout, done.stderr)
-    return done.stdout.decode().strip()
+    return done.stdout.strip()
 
 
 def fix(sync, number):
