@@ -114,4 +114,4 @@ def test_a_monitor_that_refuses_the_nodes_ends_the_start(site):
     done = outlast("drill", "switchover", "--system", str(site), timeout_s=300)
 
     assert "mon keeps refusing pg_autoctl" in done.out + done.err
-    assert done.code not in (0, 1)
+    assert done.code == 1
