@@ -96,6 +96,8 @@ class AutoctlChange:
             get = f"{self._program} config get"
             chosen = f'basename "$({get} replication.backup_directory)"'
             options += f' --name "$({get} pg_autoctl.name | grep . || {chosen})"'
+        elif scope == "node":  # with PG_AUTOCTL_MONITOR, pg_autoctl ignores --pgdata
+            options += f" --name {shlex.quote(self.node.name)}"
         return f"{self._program} set {scope} {name.replace('_', '-')} {options} {value}"
 
     def _file_commands(self, keys: Sequence[str]) -> list[str]:
@@ -137,7 +139,7 @@ class AutoctlChange:
         """Return the variables that pg_autoctl needs, and that the container's own environment lacks."""
         service, inherited = self.node.service, self.container.environment
         own = {**service.unit.environment(service.host.text), "PGDATA": self.node.pgdata}
-        names = [name for name in _LOCATIONS if name in own and own[name] != inherited.get(name)]
+        names: list[str] = [name for name in _LOCATIONS if name in own and own[name] != inherited.get(name)]
         if "PATH" in own and not set(own["PATH"].split(":")).issubset(self._path):
             names.append("PATH")
         return [f"{name}={own[name]}" for name in names]

@@ -103,7 +103,8 @@ async def write_live_settings(control: ProjectControl, primary: SurveyedContaine
 async def write_formation(control: ProjectControl, node: SurveyedContainer, top: Path) -> None:
     """Save the settings of a pg_auto_failover node's formation in `top`. Raises HostError."""
     keeper, pgdata = node.programs["pg_autoctl"], node.programs["postgres"].directory
-    command = [keeper.argv[0], "show", "settings", "--json", "--quiet", "--pgdata", pgdata]
+    options = ["--pgdata", pgdata, "--formation", deployment_in(top).formation.name]
+    command = [keeper.argv[0], "show", "settings", "--json", "--quiet", *options]
     status, output = await control.run_beside(node.name, keeper, command)
     if status or not (document := re.search(r"(?ms)^\{.*^\}", output)):
         raise HostError(f"pg_autoctl show settings exited with {status} on {node.host}")
