@@ -275,9 +275,10 @@ async def test_pg_auto_failover_gets_its_votes_before_the_number() -> None:
     Path("postgresql.conf").write_text("wal_level = replica\n")
     subject = await read_subject(["postgresql.conf"], system="pg_auto_failover", settings=["sync=off"])
     (change,) = subject.changes({"sync": "strict"})
+    start = "On one node, run: PG_AUTOCTL_MONITOR=$(pg_autoctl config get pg_autoctl.monitor)"
     assert change.steps[2:] == (
-        "On one node, run: pg_autoctl set node replication-quorum --formation default --name pg-node-3 true",
-        "On one node, run: pg_autoctl set formation number-sync-standbys --formation default 1",
+        f"{start} pg_autoctl set node replication-quorum --formation default --name pg-node-3 true",
+        f"{start} pg_autoctl set formation number-sync-standbys --formation default 1",
         "When you assess the changed cluster, omit --set sync=off.",
     )
 

@@ -53,6 +53,10 @@ def with_formation_value(text: str, at: FileSetting, value: int) -> str:
 
 
 def set_arguments(formation: str, setting: str, owner: str, value: int) -> list[str]:
-    """Return the arguments with which pg_autoctl changes a setting of a running formation, or of its node ``owner``."""
+    """Return the arguments with which pg_autoctl changes a setting of a running formation, or of its node ``owner``.
+
+    Run them with ``PG_AUTOCTL_MONITOR`` set. If pg_autoctl 2.0 has to find its own file, that can leave ``errno`` set,
+    and it then rejects every number.
+    """
     scope, node = ("formation", []) if setting == SYNC_STANDBYS else ("node", ["--name", owner])
     return ["set", scope, re.sub("[ _]", "-", setting), "--formation", formation, *node, json.dumps(value)]

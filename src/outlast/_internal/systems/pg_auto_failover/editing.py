@@ -28,7 +28,8 @@ class AutoctlEditor(ConfigEditor):
     def steps(self, change: SettingsChange) -> Sequence[str]:
         """Return the pg_autoctl commands, and the ALTER SYSTEM statements for the monitor, that apply a change."""
         steps = [
-            f"On one node, run: pg_autoctl {shlex.join(set_arguments(self._formation, *value))}"
+            "On one node, run: PG_AUTOCTL_MONITOR=$(pg_autoctl config get pg_autoctl.monitor) "
+            f"pg_autoctl {shlex.join(set_arguments(self._formation, *value))}"
             for value in self._formation_values(change)
         ]
         own = change.named("pg_auto_failover").items()

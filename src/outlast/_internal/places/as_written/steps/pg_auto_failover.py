@@ -81,7 +81,9 @@ def formation_steps(before: Stack, after: Stack) -> list[str]:
     if not (changes := old.formation.commands_to_reach(new.formation)):
         return []
     node = old.keepers[0]
-    lines = [shlex.join(_autoctl(node, *arguments)) for arguments in changes]
+    get_uri = shlex.join(_autoctl(node, "config", "get", "pg_autoctl.monitor"))
+    lines = [f"PG_AUTOCTL_MONITOR=$({get_uri})", "export PG_AUTOCTL_MONITOR"]
+    lines += [shlex.join(_autoctl(node, *arguments)) for arguments in changes]
     text = "Change the formation. Each command waits until the primary has applied it."
     return host_steps(text, {node.settings.host: lines}, is_tested=True)
 
