@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import Final
 
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
 from outlast._internal.places.as_written.steps import servers
-from outlast._internal.places.as_written.steps.file_edits import FileEdit, edit_command
+from outlast._internal.places.as_written.steps.file_edits import FileEdit
 from outlast._internal.places.as_written.steps.shell import WAIT_S, host_steps
 
 _LOCATIONS: Final = ("HOME", "PGPASSFILE", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_RUNTIME_DIR")
@@ -39,9 +38,12 @@ def keeper_steps(before: Stack, after: Stack, edits: Sequence[FileEdit]) -> tupl
 
 def _edit_commands(old: AutoctlNode, new: AutoctlNode, edit: FileEdit) -> list[str]:
     """Return the commands that edit pg_autoctl.cfg. They extend the monitor's URI without showing its password."""
-    rest = replace(edit, new=[line.replace(new.monitor_uri, old.monitor_uri) for line in edit.new])
-    check = _autoctl(old, "config", "get", "pg_autoctl.role")
-    lines = edit_command(rest, check) if rest.new != rest.old else []
+    # pg_autoctl rewrites its file, so an edit cannot rely on the neighbouring lines.
+    lines = [
+        shlex.join(_autoctl(old, "config", "set", f"timeout.{key}", str(value)))
+        for key, value in new.timeouts.items()
+        if value != old.timeouts[key]
+    ]
     if options := new.monitor_uri.removeprefix(old.monitor_uri):
         escaped = options.replace("&", r"\&")
         append = shlex.join(
