@@ -131,6 +131,9 @@ async def _write(hosts: Sequence[CollectedHost], observed: ClusterFacts, top: Pa
             "".join(f"{json.dumps(difference.to_document())}\n" for difference in lacking)
         )
         notes += described(lacking)
+    has_monitor = any(service.is_monitor for host in hosts for service in host.live.services)
+    if hosts[0].live.formation and not has_monitor:
+        notes.append("none of these hosts runs the monitor, which a lab needs: collect again with its host")
     if not hosts[0].runs_primary:
         notes.append("no running primary was found: list it first in the hosts file")
     return notes

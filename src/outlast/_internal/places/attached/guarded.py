@@ -204,6 +204,8 @@ class ManagedCluster(AttachedCluster):
     async def view(self) -> ClusterView:
         """Return the cluster's current state, including whether its manager is paused or still at work."""
         await self.reach()
+        if any(host in self.machines.broken for host in self.attached.monitor_hosts):
+            return await super().view()  # each query would last until its timeout
         shown, led = await asyncio.gather(super().view(), self._manager.leadership(), return_exceptions=True)
         if isinstance(shown, BaseException):
             raise shown
