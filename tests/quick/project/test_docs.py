@@ -46,7 +46,11 @@ def test_every_command_in_a_table_of_equivalents_parses() -> None:
 
 
 def drills_with_weaknesses() -> set[str]:
-    return {weakness.drill for name in ("patroni", "etcd") for weakness in system(name).weaknesses}
+    return {
+        weakness.drill
+        for name in ("patroni", "etcd", "pg_auto_failover")
+        for weakness in system(name).weaknesses
+    }
 
 
 def track_record() -> list[str]:
