@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from outlast._internal.assess.compose.fix import ProjectFix, _with_restarts
+from outlast._internal.assess.compose.fix import ProjectFix, _edited_files
 from outlast._internal.assess.compose.project import ScratchProject
 from outlast._internal.assess.compose.rollout import Rollout, plan_rollout
 from outlast._internal.assess.compose.tracing import ProjectSources
@@ -72,7 +72,7 @@ def test_a_restart_policy_goes_into_an_override_only_if_that_sets_one(line, edit
     (tmp_path / "a.yml").write_text("services:\n  proxy:\n    image: haproxy\n")
     (tmp_path / "b.yml").write_text(f"services:\n  proxy:\n    {line}\n")
     sources = ProjectSources([tmp_path / "a.yml", tmp_path / "b.yml"])
-    assert list(_with_restarts(sources, {}, {"proxy"})) == [tmp_path / edited]
+    assert list(_edited_files(sources, {}, {"proxy": {"Restart": "always"}}, (), "")) == [tmp_path / edited]
 
 
 def test_a_service_with_several_containers_cannot_be_recreated_in_turn() -> None:

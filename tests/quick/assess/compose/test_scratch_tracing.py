@@ -88,3 +88,12 @@ def test_a_remark_names_a_place_that_the_user_has(file, line, place, tmp_path, m
     remark = ReviewItem(file=str(top / file), line=line, severity="warning", summary="")
     moved = in_project(remark, top, ProjectSources([project / "compose.yml"]))
     assert (moved.file, moved.line) == place
+
+
+def test_two_timeouts_that_one_command_sets_are_both_edited(tmp_path: Path) -> None:
+    text = "# pgautofailover.a = 90\npsql -c 'ALTER SYSTEM SET pgautofailover.a TO %d' -c 'pgautofailover.b=%d'\n"
+    (file := tmp_path / "compose.yml").write_text(text % (90, 80))
+    sources = ProjectSources([file])
+    edits = sources.restated("pgautofailover.a", "90", "9", {}, {})
+    edits |= sources.restated("pgautofailover.b", "80", "8", {}, edits)
+    assert sources.edited(edits) == {file: text % (9, 8)}

@@ -28,7 +28,7 @@ from outlast._internal.assess.compose.running_files import (
     write_live_settings,
 )
 from outlast._internal.assess.compose.survey import SurveyedContainer, survey
-from outlast._internal.base.clock import now_ns
+from outlast._internal.base.clock import deadline_ns, now_ns
 from outlast._internal.base.errors import ClusterError, HostError, UnavailableError
 from outlast._internal.base.secrets import redacted_log
 from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
@@ -54,6 +54,8 @@ _CRASH_LOOP_S: Final = 30.0
 
 Some crashes are normal, because a container may restart until another one is ready.
 """
+_OWN_RULES_S: Final = 30.0
+"""How long a project has to add its clients to pg_hba.conf, once its last program has started."""
 _LOG_LINES: Final = 12
 _LOG_DELAY_S: Final = 0.1
 """For how many seconds after a container's exit its log lines are still included in a crash report.
@@ -150,11 +152,11 @@ async def wait_until_joined(
     deadline, settled, reported = scaled_deadline_ns(_JOIN_TIMEOUT_S), 0, set[str]()
     last: Mapping[str, Sequence[str]] | None = None
     containers: list[SurveyedContainer] = []
-    crash_deadline = scaled_deadline_ns(_CRASH_LOOP_S)
+    crash_deadline, rules_deadline = scaled_deadline_ns(_CRASH_LOOP_S), deadline_ns(_OWN_RULES_S)
     while True:
         earlier, containers = containers, await survey(project, control, containers)
         if _steady_programs(containers) - _steady_programs(earlier):
-            crash_deadline = scaled_deadline_ns(_CRASH_LOOP_S)
+            crash_deadline, rules_deadline = scaled_deadline_ns(_CRASH_LOOP_S), deadline_ns(_OWN_RULES_S)
         try:
             _require_programs(containers, expected)
             found = await _joined(containers, control, top)
@@ -165,7 +167,7 @@ async def wait_until_joined(
                 raise await NotJoinedError(message, culprit).with_log(control) from None
             if culprit.has_ended or now_ns() > deadline:
                 raise await error.with_log(control) from None
-            if error.hint is _LOGIN_HINT and now_ns() > crash_deadline:  # by now, no entrypoint adds a rule
+            if error.hint is _LOGIN_HINT and now_ns() > rules_deadline:
                 await admit_clients(control, containers, deployment_in(top).keepers)
             last = None
             if error.message not in reported:
