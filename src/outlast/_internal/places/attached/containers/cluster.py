@@ -57,7 +57,8 @@ class ScratchCluster(AttachedCluster):
         super().__init__(lab, replace(spec, sync=facts["sync"]), replace(attached, sync=facts["sync"]))
         self.credentials = credentials.load(lab.folder)
         self.failback_s = facts["failback_s"]
-        self.run_notes = {RULE_SETTINGS: facts["settings"]}
+        names = {f"member.{host}": own.member for host, own in self.containers.containers.items()}
+        self.run_notes = {RULE_SETTINGS: facts["settings"] | names}
 
     @cached_property
     def _monitor(self) -> PrimaryManager:
