@@ -70,10 +70,10 @@ def test_nodes_that_admit_no_client_are_tested_with_a_decisive_difference() -> N
     file = Path("compose.yml")
     file.write_text(file.read_text().replace(" --pg-hba-lan", ""))
 
-    report = assess("--only", "monitor-down", "--json").json
+    report = assess("--only", "network-blip", "--json").json
 
     assert [(failure["name"], failure["fails_with"]) for failure in report["tested"]] == [
-        ("monitor-down", [])
+        ("network-blip", [])
     ]
     decisive = [difference["yours"] for difference in report["differences"] if difference["decisive"]]
     assert decisive == ["pg_hba.conf admits no client"]

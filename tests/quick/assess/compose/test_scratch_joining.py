@@ -159,5 +159,5 @@ def test_a_finding_on_a_generated_line_leaves_its_rule_on_for_the_users_files(
     ]
     monkeypatch.setattr(attaching, "review_files", lambda _paths: items)
     project = SimpleNamespace(files=[top / "compose.yml"], differences=(), resolved={})
-    spec = attaching.deployed_spec(project, SimpleNamespace(others=[], members=[]), top, "", ())
+    spec = attaching.deployed_spec(project, JoinedCluster([], {}, [], []), top, "", ())
     assert list(facts_of(spec)["ignore"]) == ["not-observed"]

@@ -183,7 +183,7 @@ rules:
       pg_autoctl did not start after a crash, because its old PID file names a PID that is in use again. A container
       keeps /tmp when it restarts, and repeats its PIDs.
     when:
-      - {log: pg_autoctl, at: until-end, match: 'An instance of pg_autoctl is already running with PID'}
+      - {log: pg_autoctl, at: until-end, match: 'pg_autoctl is already running with (PID|pid)'}
     remedy:
       - text: Set XDG_RUNTIME_DIR to a directory that is empty at each start, such as /dev/shm.
         risk: Commands such as pg_autoctl reload need the same variable.

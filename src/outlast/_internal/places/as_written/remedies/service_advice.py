@@ -44,10 +44,8 @@ def service_advice(spec: ClusterSpec, stack: Stack, symptom: ObservedSymptom) ->
         return None
     if symptom.kind is FindingKind.NO_REJOIN and (advice := _for_tied_patroni(stack, symptom.drill)):
         return advice
-    if "stale-pid-file" in symptom.causes:
-        cost = "Commands such as pg_autoctl reload need XDG_RUNTIME_DIR too; docker exec passes it on."
-        is_copy = any(service.unit.get(COMPOSE_SERVICE) for service in running(stack, "pg_autoctl"))
-        return ServiceAdvice("", (Remedy({RUNTIME_DIRECTORY: "/dev/shm"}, cost),) if is_copy else ())
+    if advice := _for_stale_pid_file(stack, symptom):
+        return advice
     if "follows-without-rewind" in symptom.causes and (advice := _for_unclean_stop(stack, symptom.drill)):
         return advice
     is_reboot = any(entry.fault == "host_shutdown" for entry in symptom.drill.timeline)
@@ -125,6 +123,21 @@ def _for_tied_patroni(stack: Stack, drill: DrillSpec) -> ServiceAdvice | None:
                     f"{key}= in {patroni.unit.name}.service with Wants= and After=."
                 )
     return None
+
+
+def _for_stale_pid_file(stack: Stack, symptom: ObservedSymptom) -> ServiceAdvice | None:
+    """Return advice if pg_autoctl's PID file may have kept a container down. A monitor's failure has no causes."""
+    is_unexplained = symptom.kind is FindingKind.NO_REJOIN and not symptom.causes
+    keeps_file = any(
+        service.unit.get(COMPOSE_SERVICE)
+        and "XDG_RUNTIME_DIR" not in service.unit.environment(service.host.text)
+        for service in running(stack, "pg_autoctl")
+    )
+    if not keeps_file or not (is_unexplained or "stale-pid-file" in symptom.causes):
+        return None
+    text = "Set XDG_RUNTIME_DIR=/dev/shm in each container, so that pg_autoctl's PID file cannot outlive a crash."
+    cost = "Commands such as pg_autoctl reload need XDG_RUNTIME_DIR too; docker exec passes it on."
+    return ServiceAdvice(text, (Remedy({RUNTIME_DIRECTORY: "/dev/shm"}, cost),))
 
 
 def _for_unclean_stop(stack: Stack, drill: DrillSpec) -> ServiceAdvice | None:
