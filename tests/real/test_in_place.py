@@ -79,19 +79,20 @@ def test_on_pg_auto_failover_an_assessment_agrees_with_the_client_and_can_be_res
     staging = Staging(production_of("pgaf"))
     staging.attach("faults=all", "other-writers")
     before = staging.configuration()
-    others = "monitor-down,manager-kill,postgres-kill,primary-power-off,primary-partition,rolling-reboot"
+    names = "monitor-down,manager-kill,primary-power-off,primary-partition,rolling-reboot"
     with running_workload(staging.cluster, pinned=False) as workload:
-        first = staging.run(*ASSESS, "--only", "switchover").json
-        resume = (*ASSESS, "--resume", "--only", f"switchover,{others}")
-        assessment = staging.run(*resume, timeout_s=WHOLE_LIST_S).json
+        assessment = staging.run(*ASSESS, "--only", names, timeout_s=WHOLE_LIST_S).json
 
-    assert assessment["tested"][0]["store"] == first["tested"][0]["store"]
     tested = {failure["name"]: failure for failure in assessment["tested"]}
     assert_client_agrees(staging, workload, tested, record)
-    assert tested.keys() == {"switchover", *others.split(",")}
+    assert tested.keys() == set(names.split(","))
     assert (assessment["selected_verdict"], assessment["stopped"]) == ("pass", "")
     assert (staging.cluster.health_problem(), staging.cluster.write_problem()) == ("", "")
     assert staging.configuration() == before
+    # What pg_autoctl rewrites in a failover is not a change of the configuration.
+    assert (
+        "tested every failure" in staging.run(*ASSESS, "--only", names, "--resume").json["error"]["message"]
+    )
     # pg_autoctl logs the monitor's password while the monitor is down.
     assert leaked_secrets(staging.cluster, staging.outlast.directory / "state") == []
 

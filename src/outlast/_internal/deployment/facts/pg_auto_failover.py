@@ -81,7 +81,7 @@ async def observe_autoctl(host: LiveHost, autoctl: LiveService) -> ManagerAnswer
         host.facts.unobserved.append(subject)
         return answer
     group = [row for row in nodes if row.get("scope") == node.get("scope")]
-    host.formation = json.dumps(status.get("settings"), indent=4)
+    host.formation = json.dumps(dig(status, "settings"), indent=4)
     host.facts.member_name = _text(node, "nodename")
     host.facts.manager = ManagerFact(
         "pg_auto_failover",
