@@ -55,6 +55,14 @@ def require_whole_formation(stack: Stack) -> None:
 def _require_supported(node: AutoctlNode) -> None:
     for at, reason in node.errors():
         raise _refusal(at, reason)
+    unit, host = node.service.unit, node.service.host
+    pgdata = unit.environment(host.text).get("PGDATA", node.pgdata).rstrip("/")
+    if node.service.argv[1:] == ["run"] and not node.service.config.endswith(f"{pgdata}/pg_autoctl.cfg"):
+        raise ConfigError(
+            f"PGDATA is {pgdata}, but {host.name} has a pg_autoctl.cfg only for {node.pgdata}",
+            file=host.source(unit.paths[0]).file,
+            hint="correct the unit; if that is a symbolic link on your host, write its target in this copy",
+        )
     if (kind := node["pg_autoctl.nodekind"]).text in ("coordinator", "worker"):
         raise _refusal(kind, f"this node is a Citus {kind.text}, and Outlast cannot test a Citus formation")
     if node.monitor_uri == "PG_AUTOCTL_DISABLED":

@@ -145,6 +145,8 @@ class HostLogs:
                 # Add PostgreSQL last. It may write to its manager's log, and a shared log is named after the first
                 # program that uses it.
                 programs["postgresql"] = directory
+            elif monitor_unit := self._units.of(host).get("pg_autoctl"):
+                programs["postgresql"] = f"server in {monitor_unit}"
             units = {
                 unit: name.replace("postgres", "postgresql") for name, unit in self._units.of(host).items()
             }

@@ -56,6 +56,7 @@ WAIT_S = 5.0
 POLL_S = 0.01
 OUTPUT_BYTES = 400
 LOG_BYTES = 1 << 20
+_SERVER_IN = "server in "
 _UNIT = "unit "
 _NETLINK_NETFILTER = 12
 _CAP_NET_ADMIN = 12
@@ -163,6 +164,8 @@ def processes(which: str, doubtful: bool = False) -> list[tuple[int, str, int]]:
             name, state, parent = _stat(pid)
             if which.startswith("/"):
                 matches = name in _SERVERS and _link(pid, "cwd") == which
+            elif which.startswith(_SERVER_IN):
+                matches = name in _SERVERS and _unit_of(pid) == which.removeprefix(_SERVER_IN)
             elif which.startswith(_UNIT):
                 matches = name not in _SERVERS and _unit_of(pid) == which.removeprefix(_UNIT)
             else:

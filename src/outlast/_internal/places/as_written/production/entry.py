@@ -203,7 +203,7 @@ def application(stack: Stack) -> tuple[str, str, str]:
         # One rule admits every user to every database, so pg_hba does not show which ones clients use.
         rules = []
     admitted = [name for rule in rules for name in rule.users]
-    observed = [name for name in application_roles(stack) if name in admitted or not admitted]
+    observed = [name for name in application_roles(stack) if {name, "all"} & set(admitted) or not admitted]
     users = [*observed, *admitted, *pooler_passwords(stack)]
     user = next((name for name in users if _PLAIN_NAME.fullmatch(name) and name not in reserved), "appuser")
     if deployment.keepers and not poolers:

@@ -17,11 +17,13 @@ from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
 from outlast._internal.deployment.pg_autoctl_values import PRIORITY_DEFAULT
 from outlast._internal.deployment.stack.facts import included_directories
 from outlast._internal.deployment.stack.first_boot import pgpass_line
+from outlast._internal.lab.interfaces.startup import ONLY_OWN_CLIENTS
 from outlast._internal.places.as_written.production.formation import (
     admits_only_superuser,
     formation_logins,
     is_memory_tuned,
 )
+from outlast._internal.postgres.servers.scram import verifier
 
 _HEAD: Final = r"""
 umask 077
@@ -104,9 +106,15 @@ def _new_server(stack: Stack, node: AutoctlNode) -> Iterator[str]:
     commands = []
     if hashing := node.server.parameters["password_encryption"].text:
         commands.append(f"SET password_encryption = {literal(hashing)}")
+    uses_scram = hashing == "scram-sha-256" or (
+        node["postgresql.auth_method"].text == "scram-sha-256" and not hashing
+    )
     for login in formation_logins(stack):
         if login.is_on_monitor == node.is_monitor:
             password = literal(login.password) if login.password else "NULL"
+            if login.password and login.is_on_monitor and uses_scram and ONLY_OWN_CLIENTS.get():
+                # Each keeper logs in again every second, and key stretching would take much of the lab's CPU time.
+                password = literal(verifier(login.password, iterations=1))
             verb = "ALTER" if login.user == node.service.unit.get("User", "postgres") else "CREATE"
             commands.append(f"{verb} USER {identifier(login.user)} {login.attributes} PASSWORD {password}")
     yield 'initdb -N --auth=trust -D "$data" >/dev/null'
