@@ -23,6 +23,7 @@ PROCESSES is one of the following:
 - A data directory, which selects the PostgreSQL server that runs in it.
 - A program name.
 - ``unit NAME``, which selects the processes of a systemd service, except PostgreSQL's.
+- ``server in NAME``, which selects PostgreSQL's processes in a systemd service.
 - ``PROGRAM of DIRECTORY``, which selects the cluster manager instance that manages the server in that
   directory.
 """
