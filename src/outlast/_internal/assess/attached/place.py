@@ -196,7 +196,9 @@ class AttachedPlace(AssessedPlace):
         # This spec was built from the user's configuration files. Copy the settings and program versions from those
         # files to the cluster, because the explanation of a failed run needs them.
         if run.spec.system == SYSTEM:
-            cluster.run_notes = {RULE_SETTINGS: dict(facts_of(run.spec)["settings"]), **cluster.run_notes}
+            facts = facts_of(run.spec)
+            members = {f"member.{name}": host["member"] for name, host in facts["hosts"].items()}
+            cluster.run_notes = {RULE_SETTINGS: {**facts["settings"], **members}, **cluster.run_notes}
             cluster.host_versions = stated_versions(stack_of(run.spec))
             if drill.tour:
                 cluster.failback_s = facts_of(run.spec)["failback_s"]
