@@ -35,6 +35,22 @@ def test_an_edit_changes_the_line_that_pg_autoctl_reads(text):
     assert (at.text, at.line) == ("7", 4 if text == "[ssl]" else 2)
 
 
+def test_pg_autoctl_overrides_the_listen_address_of_postgresql():
+    edit(f"db2/{DATA}/postgresql.conf", "max_slot", "listen_addresses = localhost\nmax_slot")
+    assert "listen-address" not in {item.rule for item in review_files(["."])}
+
+
+def test_a_unit_with_another_data_directory_is_named():
+    edit("db2/etc/systemd/system/pgautofailover.service", DATA, "old")
+    with pytest.raises(ConfigError, match=r"pgautofailover\.service: PGDATA is /old"):
+        read_stack(["."])
+
+
+def test_a_monitor_that_is_listed_first_is_not_the_primary():
+    Path("hosts").write_text("".join(sorted(Path("hosts").read_text().splitlines(keepends=True))))
+    assert [host.name for host in read_stack(["."]).hosts] == [*NODES, "mon"]
+
+
 def test_loose_files_reach_their_own_hosts():
     Path("hosts").unlink()
     deployment = Deployment.of(read_stack(["."]))

@@ -245,7 +245,7 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
     rto_s = case.objectives.rto_s
     if not trial.is_complete and not trial.judging(FindingKind.SLOW_RECOVERY):
         return replace(row, note=f"downtime was not checked: {runs[-1].gap}")
-    if experiment.program and not trial.is_complete and not row.fails_with:
+    if (experiment.program or case.is_accepted_by_name) and not trial.is_complete and not row.fails_with:
         return replace(row, note=f"no verdict: {runs[-1].gap}")
     if all(_was_cut_short(case, run) for run in timed):
         return replace(row, note=_CUT_SHORT)

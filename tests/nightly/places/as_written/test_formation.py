@@ -58,6 +58,22 @@ def test_a_standby_that_refuses_the_clients_is_not_repaired_by_its_base_backup(s
     assert {host for (host, _), state in states.items() if state == "failed"} == {"db2"}
 
 
+def test_a_read_only_default_that_the_promotion_resets_is_no_error(site):
+    (site / f"db2/{DATA}/postgresql.auto.conf").write_text("default_transaction_read_only = on\n")
+
+    done = outlast("assess", str(site), "--only", "tour-db1-to-db2", "--rto", "30s", "--json", timeout_s=800)
+
+    assert done.json["selected_verdict"] == "pass", done.err
+
+
+def test_a_primary_that_systemd_stops_rejoins_only_with_another_kill_mode(site):
+    done = outlast("assess", str(site), "--only", "stale-node-boots-first", "--json", timeout_s=800)
+
+    assert [bool(row["fails_with"]) for row in done.json["tested"]] == [True], done.err
+    assert [row["fails_with"] for row in done.json["tested_with_fix"]] == [[]]
+    assert "+KillMode=mixed" in done.out
+
+
 def test_no_node_takes_over_when_the_monitor_is_lost_with_the_primary(site):
     config = (site / "mon" / CONFIG).read_text().replace("5432", "5000").replace("= mon\n", "= db1\n")
     unit = (site / "mon/etc/systemd/system/pgautofailover.service").read_text()

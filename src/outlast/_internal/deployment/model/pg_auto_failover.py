@@ -120,6 +120,9 @@ class AutoctlNode:
         for name in _SET_BY_STATE:
             if server.parameters[name].file.endswith(AUTO_CONF):
                 del server.parameters.entries[name]
+        for name in ("listen_addresses", "port"):  # pg_autoctl passes its own on the command line
+            if not server.parameters[name].file.endswith(GENERATED_FILES):
+                server.parameters.entries.pop(name, None)
         generated = {
             "listen_addresses": self["postgresql.listen_addresses"].text or "*",
             "ssl": "on" if self["ssl.active"].is_on else "off",

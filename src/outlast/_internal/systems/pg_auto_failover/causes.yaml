@@ -206,11 +206,12 @@ rules:
     explains: [node-behind]
     cause: 'pg_autoctl could neither rewind {node} nor copy the new primary, because its login failed: {reason}.'
     when:
-      - {log: pg_autoctl, node: subject, match: 'Failed to become standby server'}
+      - {log: pg_autoctl, node: subject, match: 'Failed to (become standby server|connect to the primary node)'}
       - {log: pg_autoctl, node: subject, match: '(?P<reason>no password supplied|password authentication failed)'}
     remedy:
       - text: >-
-          On every node, put the password of pgautofailover_replicator in the .pgpass of the user that runs pg_autoctl.
+          On every node, put the current password of pgautofailover_replicator in replication.password, and in the
+          .pgpass of the user that runs pg_autoctl.
           For pg_rewind, also admit that role to the database postgres in pg_hba.conf.
         risk: A rejoin erases the commits that only the former primary has.
     permanent: true

@@ -47,8 +47,13 @@ _ALTERED: Final = """
 SELECT name, CASE name WHEN 'synchronous_commit' THEN f.setting ELSE s.setting END
 FROM pg_file_settings f JOIN pg_settings s USING (name) WHERE applied AND f.sourcefile LIKE '%.auto.conf'
   AND name IN ('fsync', 'full_page_writes', 'synchronous_commit', 'default_transaction_read_only')
+  AND NOT (name = 'default_transaction_read_only'
+           AND EXISTS (SELECT FROM pg_stat_wal_receiver WHERE slot_name LIKE 'pgautofailover%'))
 """
-"""Returns what ALTER SYSTEM has set. synchronous_commit comes from the file, because the session overrides it."""
+"""Returns what ALTER SYSTEM has set. synchronous_commit comes from the file, because the session overrides it.
+
+pg_autoctl turns default_transaction_read_only off when it promotes a standby.
+"""
 
 
 async def server_review_notes(

@@ -250,7 +250,9 @@ def _named_nodes(finding: Finding, history: History) -> list[str]:
     named = {str(piece.details.get("node")) for piece in finding.evidence}
     named |= {history.ops.node_name(index) or "" for piece in finding.evidence for index in piece.ops}
     words = set(re.findall(r"[\w-]+", finding.summary))
-    return [node for node in nodes if node in named] or [node for node in nodes if node in words]
+    # A host without data, such as a monitor, has no probes.
+    others = sorted({target for fault in history.faults for target in fault.targets} & words)
+    return [node for node in nodes if node in named] or [node for node in nodes if node in words] or others
 
 
 def _about_node(kind: SymptomKind, node: str, finding: Finding, history: History) -> Symptom:
