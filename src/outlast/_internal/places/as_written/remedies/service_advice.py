@@ -126,14 +126,13 @@ def _for_tied_patroni(stack: Stack, drill: DrillSpec) -> ServiceAdvice | None:
 
 
 def _for_stale_pid_file(stack: Stack, symptom: ObservedSymptom) -> ServiceAdvice | None:
-    """Return advice if pg_autoctl's PID file may have kept a container down. A monitor's failure has no causes."""
-    is_unexplained = symptom.kind is FindingKind.NO_REJOIN and not symptom.causes
+    """Return advice if pg_autoctl's PID file has kept a container down."""
     keeps_file = any(
         service.unit.get(COMPOSE_SERVICE)
         and "XDG_RUNTIME_DIR" not in service.unit.environment(service.host.text)
         for service in running(stack, "pg_autoctl")
     )
-    if not keeps_file or not (is_unexplained or "stale-pid-file" in symptom.causes):
+    if not keeps_file or "stale-pid-file" not in symptom.causes:
         return None
     text = "Set XDG_RUNTIME_DIR=/dev/shm in each container, so that pg_autoctl's PID file cannot outlive a crash."
     cost = "Commands such as pg_autoctl reload need XDG_RUNTIME_DIR too; docker exec passes it on."
