@@ -51,6 +51,23 @@ def test_a_monitor_that_is_listed_first_is_not_the_primary():
     assert [host.name for host in read_stack(["."]).hosts] == [*NODES, "mon"]
 
 
+def test_a_node_with_another_major_version_prevents_a_pass():
+    for host, version in {"db1": 15, "db2": 14, "db3": 15, "mon": 13}.items():
+        edit(f"{host}/{CONFIG}", "port =", f"pg_ctl = /usr/lib/postgresql/{version}/bin/pg_ctl\nport =")
+    (decisive,) = [own for own in read_stack(["."]).differences if own.decisive]
+    assert decisive.yours.startswith("db2 runs the programs of PostgreSQL 14")
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "reason"),
+    [("postgresql/backup", "postgresql/ha/backup", "outside pgdata"), ("@mon", "%@mon", "connection string")],
+)
+def test_a_value_that_pg_autoctl_cannot_use_is_refused(old, new, reason):
+    edit(f"db1/{CONFIG}", old, new)
+    with pytest.raises(ConfigError, match=reason):
+        read_stack(["."])
+
+
 def test_loose_files_reach_their_own_hosts():
     Path("hosts").unlink()
     deployment = Deployment.of(read_stack(["."]))

@@ -140,6 +140,11 @@ def version_of(stack: Stack) -> int | None:
     return None
 
 
+def binary_versions(host: StackHost) -> set[int]:
+    """Return the major versions of PostgreSQL in the paths of the programs that a host's files name."""
+    return set(map(int, re.findall(rf"{_VERSION.pattern}/bin", _named_paths(host))))
+
+
 def _named_paths(host: StackHost) -> str:
     """Return the values of a host's PostgreSQL and manager settings, and the code of its units and scripts."""
     texts: list[str] = []

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
+import psycopg
+from psycopg.conninfo import conninfo_to_dict
+
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.hosts import FORMATION_FILE, Stack
@@ -68,6 +71,11 @@ def _require_supported(node: AutoctlNode) -> None:
     if node.monitor_uri == "PG_AUTOCTL_DISABLED":
         reason = "this node's monitor is disabled, so nothing starts a failover"
         raise _refusal(node["pg_autoctl.monitor"], reason, "run: pg_autoctl enable monitor")
+    try:
+        conninfo_to_dict(node.monitor_uri)
+    except (psycopg.Error, UnicodeError):  # libpq's message may quote the password
+        hint = "percent-encode any special characters in the password"
+        raise _refusal(node["pg_autoctl.monitor"], "this is not a valid connection string", hint) from None
 
 
 def _require_same_nodes(deployment: Deployment, file: str) -> None:

@@ -135,6 +135,7 @@ def read_stack(
     hold_back(stack)
     _supply_watchdogs(stack, patch or {})
     _note_virtual_addresses(stack)
+    _note_other_versions(stack)
     observed.note_errors(stack)
     if stack.observed is None:
         stack.differ(stack.origin, "all users of a host share one id", _NOT_SHOWN, decisive=False)
@@ -188,6 +189,19 @@ def _supply_watchdogs(stack: Stack, patch: Mapping[str, str]) -> None:
                 "a watchdog is optional",
                 "the host has none, unless you add the file HOST/dev/watchdog",
                 decisive=False,
+            )
+
+
+def _note_other_versions(stack: Stack) -> None:
+    """Record each node that runs another major version than the primary. Only in a lab could it replicate."""
+    version, witnesses = facts.version_of(stack), Deployment.of(stack).witness_hosts
+    for server in running(stack, *SERVERS)[1:]:
+        host, own = server.host, facts.binary_versions(server.host)
+        if version and own and version not in own and host.name not in witnesses:
+            stack.differ(
+                host.source(server.config).file,
+                f"{host.name} runs the programs of PostgreSQL {min(own)}, which cannot replicate from {version}",
+                "the lab runs one version on all hosts",
             )
 
 
