@@ -107,9 +107,7 @@ def test_with_a_shipped_env_file_a_failover_takes_under_30_s(tmp_path):
             "fault: process_stop, heal: after_failover, params: {process: manager}",
         ):
             step = f"timeline.0={{at: 2s, on: primary, {fault}}}"
-            done = outlast(
-                "drill", "primary-partition", "--lab=clinic", "--set", step, *settings
-            )
+            done = outlast("drill", "primary-partition", "--lab=clinic", "--set", step, *settings)
             assert done.code == 0, done.out + done.err
     finally:
         assert outlast("down", "--json").json["residue"] == []

@@ -191,7 +191,8 @@ def offered(cluster, name, outage_s, rto_s, kind=FindingKind.SLOW_RECOVERY):
 def test_shorter_timeouts_are_offered_only_for_an_outage_that_they_explain():
     assert "repmgr.reconnect_attempts" in offered(["repmgr"], "primary-power-off", 80, 20)[0]
     assert offered(["repmgr"], "switchover", 80, 20) == []
-    (fence,) = offered(["pg_auto_failover"], "primary-partition", 66, 30)
+    fence = offered(["pg_auto_failover"], "primary-partition", 66, 30)[0]
+    assert "pg_auto_failover.primary_demote_timeout" in fence  # the failover alone exceeds the RTO
     assert fence["postgresql.parameters.wal_sender_timeout"] == "10s"
 
 

@@ -151,7 +151,7 @@ def test_a_warning_is_corrected_only_on_request(tmp_path: Path) -> None:
 def test_hosts_with_another_manager_do_not_look_sound(tmp_path: Path) -> None:
     (tmp_path / "hosts").write_text("192.0.2.1 db1\n")
     (tmp_path / "db1/etc").mkdir(parents=True)
-    (tmp_path / "db1/etc/pg_autoctl.cfg").write_text("[pg_autoctl]\nrole = keeper\n")
+    (tmp_path / "db1/etc/efm.properties").write_text("auto.failover=true\n")
     assert [(one.rule, one.severity) for one in review_files([str(tmp_path)])] == [("no-manager", "warning")]
 
 

@@ -218,6 +218,7 @@ from_source:
   pg_autoctl:
     - "ERROR Failed to become standby server, see above for details"
     - "fe_sendauth: no password supplied"
+    - "FATAL An instance of pg_autoctl is already running with PID 1"
     - "INFO  FSM transition from \"demoted\" to \"report_lsn\""
   etcd: # etcd 3.4, with the text of ENOSPC
     - "FATAL: failed to save Raft hard state and entries write member/wal/0000000000000000-0000000000000000.wal: no space left on device"

@@ -195,8 +195,9 @@ def _unit_files(
         f"[Service]\nExecStart={command}\nEnvironmentFile={VARIABLES}/{program}\n"
         f"WorkingDirectory={process.directory}\nRestart={restart}\n{COMPOSE_SERVICE}={container.service}\n"
     )
+    # Compose passes the variables in a random order, which would make equal containers seem to differ.
     quoted = {name: re.sub(r'["$`\\]', r"\\\g<0>", value) for name, value in variables.items()}
-    files[f"{VARIABLES}/{program}"] = "".join(f'{name}="{value}"\n' for name, value in quoted.items())
+    files[f"{VARIABLES}/{program}"] = "".join(f'{name}="{value}"\n' for name, value in sorted(quoted.items()))
     return files
 
 

@@ -95,6 +95,6 @@ def _if_replaced(control: HostControl, host: str, running: Mapping[str, list[str
     if not is_node or (data / "standby.signal").exists():
         return running[host]
     kept = set(STORES)
-    if control.services(host).keys() & SERVER_OWNERS:
+    if any(program in SERVER_OWNERS for program in control.services(host)):
         kept.update(program for standby in standbys for program in running[standby])
     return [program for program in running[host] if program in kept]

@@ -11,4 +11,4 @@ timeline:
   - {at: 13s, fault: host_power_off, on: primary, heal: after_failover}
 duration: 60s
 until: recovered
-checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 45}
+checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 45, leader_changes: 1}
