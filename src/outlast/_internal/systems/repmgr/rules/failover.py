@@ -96,7 +96,8 @@ def _another_may_promote(deployment: Deployment) -> bool:
     """Return whether the failover might be done by an unreadable keepalived script or an unsupported manager."""
     if any(call.script is None for call in _notify_scripts(deployment)):
         return True
-    return any(_OTHER_MANAGERS.search(path) for host in deployment.stack.hosts for path in host.files)
+    own_paths = (path for host in deployment.stack.hosts for path in host.files if host.origin_of(path))
+    return any(map(_OTHER_MANAGERS.search, own_paths))
 
 
 def _barred(deployment: Deployment) -> Iterator[Problem]:
