@@ -109,14 +109,19 @@ class AutoctlChange:
         config, edits, checks = f"{self._program} config", [], []
         for key in keys:
             value = self.new[key]
-            if key == _MONITOR_URI:  # print only the added options, because the rest may hold a password
-                edits.append(f"options={_double_quoted(value[len(self.old[key]) :])}")
-                edits.append(f"uri=$({config} get {key})")
-                value = '"${uri%"$options"}$options"'
-            edits.append(f"{config} set {key} {value} >/dev/null")
-            checks.append(f'test "$({config} get {key})" = {value}')
+            if key == _MONITOR_URI:  # it may hold a password, which must be in no command line
+                options = value[len(self.old[key]) :]
+                is_there = f'grep -qF {_double_quoted(options)} "$file"'
+                append = shlex.quote("/^monitor *=/s/$/" + options.replace("&", r"\&") + "/")
+                edits.append(f"file=$({self._program} show file --config)")
+                edits.append(f'{{ {is_there} || sed -i {append} "$file"; }}')
+                checks.append(is_there)
+            else:
+                edits.append(f"{config} set {key} {value} >/dev/null")
+                checks.append(f'test "$({config} get {key})" = {value}')
         is_created = f'test ! -e "$({self._program} show file --init)"'
-        return [is_created, *edits, f"{self._program} reload", f"sleep {_START_S}", *checks]
+        settle = f"sleep {_START_S}"  # a reload can also end a keeper that is just starting
+        return [is_created, settle, *edits, f"{self._program} reload", settle, *checks]
 
     @property
     def _program(self) -> str:

@@ -81,6 +81,8 @@ class ProjectCopy:
     async def recovered_primary(self) -> str | None:
         """Wait for the copy to recover from a drill. Return its primary, or None if it does not recover fully."""
         cluster = self.cluster()
+        if await cluster.exited_hosts():
+            return None
         try:
             primary = await healthy_primary(cluster, self._progress, _RECOVERY_S)
         except PlaceUnusableError:

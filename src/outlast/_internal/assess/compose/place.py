@@ -34,6 +34,8 @@ from outlast._internal.results.history.review import ReviewItem
 from outlast._internal.translate.assessed_cluster import AssessedCluster
 
 _ENTRY: Final = "stack.entry="
+_STARTS_MAX: Final = 3
+_REASON_MAX: Final = 300
 _RECOVERY_S: Final = 90.0
 _OF_TIMING: Final = ("outage", "leader_changes")
 _STARTED_BY_HAND: Final = (
@@ -96,6 +98,7 @@ class _ScratchPlace(AttachedPlace):
         self._rollout = rollout
         self._top = f"{facts_of(spec)['files'][0]}/"
         self._fixes: dict[str, ProjectFix] = {}
+        self._failed_starts: list[str] = []
         self._running: ClusterSpec | None = spec
         """The spec that the copy was started with, or None if a failure may have damaged the copy."""
         self._primary = spec.primary().name
@@ -182,12 +185,24 @@ class _ScratchPlace(AttachedPlace):
         self.request.progress(f"starting a fresh copy{' with the fix' if run.settings else ''}")
         self._running = None
         try:
-            return await self._copy.restart(run.spec, fix)
+            return await self._restart(run, fix)
         except (ClusterError, ConfigError, HostError, UnavailableError) as error:
             if not run.settings:
                 raise PlaceUnusableError(error.message, hint=error.hint) from error
             fix.start_error = f"a copy with the fix failed: {error.message}"
             raise UnavailableError(fix.start_error) from error
+
+    async def _restart(self, run: PlacedRun, fix: ProjectFix) -> str:
+        """Start a fresh copy. Nodes may race to create their cluster, so report a failed start and try again."""
+        for _ in range(_STARTS_MAX - 1):
+            try:
+                return await self._copy.restart(run.spec, fix)
+            except (ClusterError, HostError, UnavailableError) as error:
+                copy = "a fresh copy with the fix" if run.settings else "a fresh copy"
+                reason = " ".join(error.message.split())[:_REASON_MAX]
+                self._failed_starts.append(f"{copy} failed on empty volumes, and was started again: {reason}")
+                self.request.progress(self._failed_starts[-1])
+        return await self._copy.restart(run.spec, fix)
 
     async def usable_primary(self) -> str:
         """Return the primary that ``run`` has found."""
@@ -200,6 +215,7 @@ class _ScratchPlace(AttachedPlace):
         return replace(
             assessment,
             review=tuple(review),
+            warnings=(*assessment.warnings, *self._failed_starts),
             findings=tuple(findings),
             recommendation=self._marked(assessment.recommendation),
         )

@@ -13,8 +13,10 @@ from dataclasses import replace
 from typing import Final
 
 from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import StalledError
 from outlast._internal.base.polling import poll_interval_s
 from outlast._internal.lab.interfaces.base import Cluster, ClusterView
+from outlast._internal.lab.interfaces.hooks import SeesExitedHosts
 from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.probes import ConfirmsHealth, leadership_trouble
 from outlast._internal.lab.interfaces.wait import wait_for
@@ -29,6 +31,11 @@ The pause grows during a long wait, because probes are expensive: each one logs 
 APART_S: Final = 0.3
 RETRY_S: Final = 0.15
 """The shortest pause after a probe that found the cluster unhealthy."""
+
+
+async def has_exited_host(cluster: Cluster, without: Collection[str] = ()) -> bool:
+    """Return whether a host other than those in ``without`` has ended for good, so that waiting cannot help."""
+    return isinstance(cluster, SeesExitedHosts) and bool((await cluster.exited_hosts()).difference(without))
 
 
 async def wait_until_healthy(cluster: Cluster, timeout_s: float, without: Collection[str] = ()) -> float:
@@ -52,6 +59,10 @@ async def wait_until_healthy(cluster: Cluster, timeout_s: float, without: Collec
             missing = view.missing
             if not missing and isinstance(cluster, ConfirmsHealth):
                 missing = await cluster.replication_trouble(view, without)
+        if missing and await has_exited_host(cluster, without):
+            raise StalledError(
+                f"cluster {cluster.spec.name} cannot become healthy, because a host has exited: {missing}"
+            )
         held = 0 if missing else held + 1
         if not missing and held < LOOKS:
             await asyncio.sleep(APART_S)

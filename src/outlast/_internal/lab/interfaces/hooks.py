@@ -71,6 +71,15 @@ class LimitsSampling(Protocol):
 
 
 @runtime_checkable
+class SeesExitedHosts(Protocol):
+    """A cluster whose hosts end with their main program, as containers do."""
+
+    async def exited_hosts(self) -> set[str]:
+        """Return the hosts that have ended, and that nothing will start again."""
+        ...
+
+
+@runtime_checkable
 class LeavesNodesDown(Protocol):
     """A cluster whose manager does not restart every stopped server."""
 

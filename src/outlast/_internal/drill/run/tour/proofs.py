@@ -15,6 +15,7 @@ from outlast._internal.drill.run.blame import telling_error
 from outlast._internal.drill.run.cluster_subject import ClusterSubject
 from outlast._internal.drill.run.tour.faults import TourFaults
 from outlast._internal.drill.run.unaided import ClientRecovery
+from outlast._internal.lab.clusters.health import has_exited_host
 from outlast._internal.lab.interfaces.hooks import FailsBack
 from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.tour import HasRunbook, HasVirtualAddresses, WritesMarkers
@@ -89,7 +90,7 @@ class StepProofs:
         if self.step.is_cautious and any(duty.state == "failed" for duty in self.duties):
             raise StepEndedError("a duty has failed")
 
-    async def wait(self, unmet: Unmet, timeout_s: float) -> str:
+    async def wait(self, unmet: Unmet, timeout_s: float, *, needs_all_hosts: bool = False) -> str:
         """Probe until ``unmet`` returns "", and return its last result. Overload extends the timeout."""
         since_ns, until_ns = now_ns(), deadline_ns(timeout_s)
         async with keeping_probes():
@@ -99,6 +100,8 @@ class StepProofs:
                 except ClusterError as error:
                     trouble = error.message
                 if not trouble or self._is_overdue(since_ns, until_ns):
+                    return trouble
+                if needs_all_hosts and await has_exited_host(self.cluster):
                     return trouble
                 pause_s = _PAUSE_S_MIN + _PAUSE_SHARE * seconds_between(since_ns, now_ns())
                 await asyncio.sleep(min(pause_s, _PAUSE_S_MAX))
@@ -194,7 +197,7 @@ class StepProofs:
         async def missing() -> str:
             return (await self.cluster.view()).missing or await self._proxy_trouble(self.nodes)
 
-        trouble = await self.wait(missing, 0 if self.has_timed_out else self.recovery_s)
+        trouble = await self.wait(missing, 0 if self.has_timed_out else self.recovery_s, needs_all_hosts=True)
         self.has_timed_out = bool(trouble)
         return trouble
 

@@ -75,7 +75,9 @@ async def _rejoin(proofs: StepProofs, host: str, primary: str, *, has_diverged: 
         label, trouble = BY_OPERATOR, await _rebuild(proofs, host, primary)
     if not trouble:
         marker = await proofs.markers.write(primary)
-        trouble = await proofs.wait(lambda: proofs.replay_trouble(host, marker), proofs.recovery_s)
+        trouble = await proofs.wait(
+            lambda: proofs.replay_trouble(host, marker), proofs.recovery_s, needs_all_hosts=True
+        )
     how = "after it had diverged" if has_diverged else "after it was away"
     if trouble:
         await proofs.fail_with_log(

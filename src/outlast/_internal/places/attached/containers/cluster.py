@@ -107,6 +107,10 @@ class ScratchCluster(AttachedCluster):
             return replace(view, ready=False, missing=missing)
         return view
 
+    async def exited_hosts(self) -> set[str]:
+        """A container that its policy will start again has the state ``restarting`` instead."""
+        return {host for host in self.containers.containers if await self.containers.state(host) == "exited"}
+
     async def _monitor_trouble(self) -> str:
         """Return why the monitor could not start a failover now, or ""."""
         (host,) = self.attached.monitor_hosts
