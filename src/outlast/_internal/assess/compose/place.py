@@ -197,7 +197,7 @@ class _ScratchPlace(AttachedPlace):
         for _ in range(_STARTS_MAX - 1):
             try:
                 return await self._copy.restart(run.spec, fix)
-            except (ClusterError, HostError, UnavailableError) as error:
+            except (ClusterError, ConfigError, HostError) as error:
                 copy = "a fresh copy with the fix" if run.settings else "a fresh copy"
                 reason = " ".join(error.message.split())[:_REASON_MAX]
                 self._failed_starts.append(f"{copy} failed on empty volumes, and was started again: {reason}")
