@@ -6,6 +6,8 @@
 import shutil
 from pathlib import Path
 
+from formation_files import write_formation
+
 EXAMPLES = Path(__file__).parents[2] / "examples"
 SECRET = "hunter2secret"
 PATRONI = f"""\
@@ -226,6 +228,9 @@ CLUSTERS = {
 
 
 def write_cluster(directory: Path, cluster: str) -> None:
+    if cluster == "pg_auto_failover":
+        write_formation(directory)
+        return
     if cluster == "by host":
         shutil.copytree(EXAMPLES / "patroni-keepalived", directory, dirs_exist_ok=True)
         return

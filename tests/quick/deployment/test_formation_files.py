@@ -59,13 +59,23 @@ def test_a_node_with_another_major_version_prevents_a_pass():
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "reason"),
-    [("postgresql/backup", "postgresql/ha/backup", "outside pgdata"), ("@mon", "%@mon", "connection string")],
+    ("file", "old", "new", "reason"),
+    [
+        (SETTINGS, '"1"', '"2"', "3 standbys in the quorum"),
+        (f"db1/{CONFIG}", "@mon", "%@mon", "connection string"),
+    ],
 )
-def test_a_value_that_pg_autoctl_cannot_use_is_refused(old, new, reason):
-    edit(f"db1/{CONFIG}", old, new)
+def test_a_value_that_pg_autoctl_cannot_use_is_refused(file, old, new, reason):
+    edit(file, old, new)
     with pytest.raises(ConfigError, match=reason):
         read_stack(["."])
+
+
+def test_a_backup_directory_that_holds_the_archive_is_an_error():
+    command = "archive_command = 'cp %p /var/lib/postgresql/backup/node_1/wal/%f'"
+    edit(f"db1/{DATA}/postgresql.conf", "max_slot", f"{command}\nmax_slot")
+    found = [item for item in review_files(["."]) if item.rule == "backup-directory-in-use"]
+    assert [(item.file, item.severity) for item in found] == [(f"db1/{CONFIG}", "error")]
 
 
 def test_loose_files_reach_their_own_hosts():

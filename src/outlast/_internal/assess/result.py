@@ -157,12 +157,14 @@ def _no_remedy(finding: Confirmed, advice: ReportAdvice) -> str:
         return advice.without_remedy(finding) or "Fixes are tested only for the failures of the list."
     fix = finding.case.fix
     remedies = [fix.change] if fix and finding.kind in fix.parts else finding.candidates()
-    tried = []
+    tried, disproved = [], set[str]()
     for remedy in remedies:
         attempt = finding.attempt(remedy.settings)
         if attempt.proof is Proof.FAILED:
             tried.append(f"With {settings_text(_public(remedy.settings))}: {attempt.result}.")
-    if correction := predicted_advice(finding.predictions):
+            disproved.update(remedy.settings)
+    untried = [item for item in finding.predictions if f"{REVIEW_KEY}.{item.rule}" not in disproved]
+    if correction := predicted_advice(untried):
         return " ".join([*tried, correction])
     if finding.worst.has_failed_duty or finding.case.experiment.failure.repeats:
         tried.append(differences_to_check(finding.case.review, finding.worst, finding.case.experiment))

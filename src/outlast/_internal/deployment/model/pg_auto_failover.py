@@ -134,14 +134,11 @@ class AutoctlNode:
         return server
 
     def errors(self) -> Iterator[tuple[FileSetting, str]]:
-        """Yield each setting with which pg_autoctl cannot work, with the reason."""
+        """Yield each setting for which pg_autoctl refuses the file, with the reason."""
         if self["pg_autoctl.role"].text not in ("keeper", "monitor"):
             yield self["pg_autoctl.role"], "role must be keeper or monitor"
         if not self.pgdata:
             yield self["postgresql.pgdata"], "the section [postgresql] has no pgdata"
-        elif f"{self['replication.backup_directory'].text}/".startswith(f"{self.pgdata}/"):
-            reason = "backup_directory must be outside pgdata, which pg_autoctl deletes after a base backup"
-            yield self["replication.backup_directory"], reason
         for key in ("postgresql.port", "ssl.active", *(f"timeout.{name}" for name in KEEPER_DEFAULTS)):
             if self[key] and not re.fullmatch(r"[-+]?[0-9]{1,10}", self[key].text):
                 yield self[key], f"{key} must be an integer, without a unit, quotes or a comment"

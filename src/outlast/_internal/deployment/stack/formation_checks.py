@@ -8,6 +8,7 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.formation import SYNC_STANDBYS
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.hosts import FORMATION_FILE, Stack
 from outlast._internal.deployment.model.deployment import Deployment
@@ -88,6 +89,14 @@ def _require_same_nodes(deployment: Deployment, file: str) -> None:
     for name, at in listed.items():
         if name not in formation.nodes:
             raise _refusal(at, f"the formation has the node {name}, but no host runs it", PASS_ALL_NODES)
+    count = formation.number_sync_standbys
+    if count and sum(map(formation.is_in_quorum, formation.nodes[1:])) <= count:
+        reason = (
+            f"the monitor accepts number_sync_standbys {count} only with {count + 1} standbys in the quorum"
+        )
+        raise _refusal(
+            formation.at(SYNC_STANDBYS, formation.name), reason, "lower it, or add a standby to the quorum"
+        )
 
 
 def _refusal(at: FileSetting, reason: str, hint: str | None = None) -> ConfigError:

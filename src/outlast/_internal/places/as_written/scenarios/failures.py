@@ -81,6 +81,12 @@ class StackFailures(FailureCatalog):
         names = super().candidates()
         return [name for name in names if any(move.params["to"] == name for move in moves)] or names[:1]
 
+    def awaited_standby(self) -> str:
+        """Prefer a standby that is in pg_auto_failover's replication quorum."""
+        deployment = Deployment.of(stack_of(self.spec))
+        voters = (node for node in deployment.keepers[1:] if deployment.formation.is_in_quorum(node.name))
+        return next((node.settings.host for node in voters), super().awaited_standby())
+
     def steering(self) -> Steering:
         return "detach" if self._facts["manager"] == "pgpool" else self._manager_catalog.steering()
 

@@ -31,6 +31,9 @@ _REFUSALS_MAX: Final = 30
 class FormationInstallation(Installation):
     """Registers the nodes, and gives the monitor the formation's settings, which it keeps in its database."""
 
+    _newest = ""
+    """The host on which a node was created last."""
+
     async def _create_servers(self) -> None:
         deployment = Deployment.of(self._stack)
         monitor, primary = deployment.monitor, deployment.keepers[0]
@@ -60,6 +63,7 @@ class FormationInstallation(Installation):
     async def _create(self, node: AutoctlNode) -> None:
         """Create a node, with the user's first-boot script if its host has one, and start its unit."""
         host, unit = node.service.host, node.service.unit
+        self._newest = host.name
         if FIRST_BOOT not in host.files:
             await self._command(
                 host,
@@ -81,7 +85,8 @@ class FormationInstallation(Installation):
                     refusals = _REFUSAL.findall(self._logs.text(host, "postgresql"))
                     if len(refusals) > _REFUSALS_MAX:
                         raise RejectedFilesError(
-                            f"{host.name} keeps refusing pg_autoctl:{self._logs.quoted(refusals[-1])}",
+                            f"{host.name} keeps refusing pg_autoctl after {self._newest} was added:"
+                            f"{self._logs.quoted(refusals[-1])}",
                             hint="check its pg_hba.conf, and the passwords in each node's pg_autoctl.cfg and .pgpass",
                         )
             failure.result()

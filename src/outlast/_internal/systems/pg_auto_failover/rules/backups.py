@@ -1,0 +1,40 @@
+"""Reviews where pg_autoctl puts a base backup. A lab rarely shows a mistake there, because rewinds come first."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import PurePosixPath
+
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+
+
+@ReviewRule(
+    name="backup-directory-in-use",
+    title="pg_autoctl's backup directory has another use",
+    severity="error",
+    summary="backup_directory overlaps {path}",
+    consequence="To rebuild the node, pg_autoctl empties that directory, deletes pgdata, and renames one to the other.",
+    correction="Use a directory of its own, beside pgdata and on the same file system.",
+    source="pg_auto_failover's pgctl.c, pg_basebackup",
+    example=RuleExample(
+        cluster="pg_auto_failover",
+        files="db1/**/pg_autoctl.cfg",
+        bad="backup_directory = /var/lib/postgresql/ha/backup",
+        good="backup_directory = /var/lib/postgresql/backup/node_1",
+    ),
+)
+def check_backup_directory(deployment: Deployment) -> Iterator[Problem]:
+    """Report a directory that is inside pgdata, or that holds a file or a path of the server, such as its archive."""
+    for node in deployment.keepers:
+        at = node["replication.backup_directory"]
+        if not at.text.startswith("/"):
+            continue
+        values = " ".join(setting.text for setting in node.server.parameters.entries.values())
+        paths = [node.pgdata, *re.findall(r"(?<![\w:/])/[\w./-]+", values), *node.service.host.files]
+        erased = [path for path in paths if PurePosixPath(path).is_relative_to(at.text)]
+        if PurePosixPath(at.text).is_relative_to(node.pgdata):
+            yield Problem(at, {"path": node.pgdata})
+        elif erased:
+            yield Problem(at, {"path": erased[0]})
