@@ -120,8 +120,10 @@ class AutoctlChange:
                 edits.append(f"{config} set {key} {value} >/dev/null")
                 checks.append(f'test "$({config} get {key})" = {value}')
         is_created = f'test ! -e "$({self._program} show file --init)"'
-        settle = f"sleep {_START_S}"  # a reload can also end a keeper that is just starting
-        return [is_created, settle, *edits, f"{self._program} reload", settle, *checks]
+        settle = f"sleep {_START_S}"
+        # If PostgreSQL is not running, a reload sends SIGHUP to all of the user's processes, including this hook.
+        is_running = f'{self._psql()} -c ""'
+        return [is_created, settle, *edits, is_running, f"{self._program} reload", settle, *checks]
 
     @property
     def _program(self) -> str:
