@@ -158,7 +158,7 @@ def test_only_the_former_command_exports_the_former_metrics(monkeypatch, tmp_pat
         return exposition(LabSamples(ExporterConfig.load(path))).decode().splitlines()
 
     new = samples()
-    assert "outlast_writable_nodes 0.0" in new
+    assert "outlast_failover_ready_nodes 0.0" in new
     monkeypatch.setenv(PROGRAM_VARIABLE, "holdfast")
     assert samples() == new + [line.replace("outlast_", "holdfast_", 1) for line in new]
 

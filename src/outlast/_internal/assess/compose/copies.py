@@ -14,6 +14,7 @@ from outlast._internal.assess.compose.fix import ProjectFix
 from outlast._internal.assess.compose.joining import JoinedCluster, NotJoinedError, wait_until_joined
 from outlast._internal.assess.compose.project import ScratchProject
 from outlast._internal.assess.compose.running_files import write_versions
+from outlast._internal.assess.compose.starts import RepeatedStarts
 from outlast._internal.assess.place import PlaceUnusableError
 from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.errors import ClusterError, UnavailableError
@@ -38,6 +39,7 @@ class ProjectCopy:
     def __init__(self, project: ScratchProject, progress: Callable[[str], None]) -> None:
         self.project, self._progress = project, progress
         self.folder = lookup.lab_folder(project.name)
+        self.starts = RepeatedStarts(progress)
         self._agent = self.folder / "agent"
         self._control = ProjectControl(project.name, self._agent)
         self.programs: Mapping[str, Sequence[str]] = {}

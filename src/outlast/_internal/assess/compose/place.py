@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -34,8 +35,6 @@ from outlast._internal.results.history.review import ReviewItem
 from outlast._internal.translate.assessed_cluster import AssessedCluster
 
 _ENTRY: Final = "stack.entry="
-_STARTS_MAX: Final = 3
-_REASON_MAX: Final = 300
 _RECOVERY_S: Final = 90.0
 _OF_TIMING: Final = ("outage", "leader_changes")
 _STARTED_BY_HAND: Final = (
@@ -58,7 +57,7 @@ async def compose_place(files: Sequence[Path], request: PlaceRequest) -> AsyncIt
         request.progress(f"starting a copy of the project as {project.name}")
         top = copy.folder / "containers"
         try:
-            found = await copy.start(top, {})
+            found = await copy.starts.run(partial(copy.start, top, {}), "a copy")
             spec = deployed_spec(project, found, top, entry, request.ignore)
             differences = (*spec.differences, *rollout.differences)
             spec = replace(spec, differences=differences, accept_differences=request.accept_differences)
@@ -98,7 +97,6 @@ class _ScratchPlace(AttachedPlace):
         self._rollout = rollout
         self._top = f"{facts_of(spec)['files'][0]}/"
         self._fixes: dict[str, ProjectFix] = {}
-        self._failed_starts: list[str] = []
         self._running: ClusterSpec | None = spec
         """The spec that the copy was started with, or None if a failure may have damaged the copy."""
         self._primary = spec.primary().name
@@ -185,24 +183,13 @@ class _ScratchPlace(AttachedPlace):
         self.request.progress(f"starting a fresh copy{' with the fix' if run.settings else ''}")
         self._running = None
         try:
-            return await self._restart(run, fix)
+            what = "a copy with the fix" if run.settings else "a copy"
+            return await self._copy.starts.run(partial(self._copy.restart, run.spec, fix), what)
         except (ClusterError, ConfigError, HostError, UnavailableError) as error:
             if not run.settings:
                 raise PlaceUnusableError(error.message, hint=error.hint) from error
             fix.start_error = f"a copy with the fix failed: {error.message}"
             raise UnavailableError(fix.start_error) from error
-
-    async def _restart(self, run: PlacedRun, fix: ProjectFix) -> str:
-        """Start a fresh copy. Nodes may race to create their cluster, so report a failed start and try again."""
-        for _ in range(_STARTS_MAX - 1):
-            try:
-                return await self._copy.restart(run.spec, fix)
-            except (ClusterError, ConfigError, HostError) as error:
-                copy = "a fresh copy with the fix" if run.settings else "a fresh copy"
-                reason = " ".join(error.message.split())[:_REASON_MAX]
-                self._failed_starts.append(f"{copy} failed on empty volumes, and was started again: {reason}")
-                self.request.progress(self._failed_starts[-1])
-        return await self._copy.restart(run.spec, fix)
 
     async def usable_primary(self) -> str:
         """Return the primary that ``run`` has found."""
@@ -215,7 +202,7 @@ class _ScratchPlace(AttachedPlace):
         return replace(
             assessment,
             review=tuple(review),
-            warnings=(*assessment.warnings, *self._failed_starts),
+            warnings=(*assessment.warnings, *self._copy.starts.warnings),
             findings=tuple(findings),
             recommendation=self._marked(assessment.recommendation),
         )
