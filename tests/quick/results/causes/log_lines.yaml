@@ -218,6 +218,8 @@ from_source:
   pg_autoctl:
     - "ERROR Failed to become standby server, see above for details"
     - "fe_sendauth: no password supplied"
+    - "ERROR Monitor ERROR:  invalid input syntax for type integer: \"\""
+    - "ERROR Failed to get other nodes from the monitor while running"
     - "FATAL An instance of pg_autoctl is already running with PID 1"
     - "INFO  FSM transition from \"demoted\" to \"report_lsn\""
   etcd: # etcd 3.4, with the text of ENOSPC

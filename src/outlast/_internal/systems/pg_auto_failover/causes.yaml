@@ -189,6 +189,17 @@ rules:
         risk: Commands such as pg_autoctl reload need the same variable.
     permanent: true
 
+  - id: created-again
+    explains: [node-behind]
+    cause: '{node} ran pg_autoctl create again when it started, and this build fails on a node that exists.'
+    when:
+      - {log: pg_autoctl, node: subject, match: 'Monitor ERROR: +invalid input syntax for type integer'}
+      - {log: pg_autoctl, node: subject, match: 'Failed to get other nodes from the monitor'}
+    remedy:
+      - text: Start the node with pg_autoctl run if PGDATA/PG_VERSION exists, and create it only otherwise.
+        risk: Later changes to the options of pg_autoctl create have no effect.
+    permanent: true
+
   - id: follows-without-rewind
     explains: [node-behind]
     cause: >-
