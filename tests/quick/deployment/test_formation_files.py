@@ -61,6 +61,12 @@ def test_a_node_with_another_major_version_prevents_a_pass():
 @pytest.mark.parametrize(
     ("file", "old", "new", "reason"),
     [
+        (
+            f"mon/{DATA}/postgresql.auto.conf",
+            "health_check_period = '1s'",
+            "enable_health_checks = 0",
+            "lost primary",
+        ),
         (SETTINGS, '"1"', '"2"', "3 standbys in the quorum"),
         (f"db1/{CONFIG}", "@mon", "%@mon", "connection string"),
     ],

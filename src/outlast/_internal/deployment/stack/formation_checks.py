@@ -8,6 +8,7 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.formats.conf_units import as_boolean
 from outlast._internal.deployment.formats.formation import SYNC_STANDBYS
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.hosts import FORMATION_FILE, Stack
@@ -39,7 +40,12 @@ def require_whole_formation(stack: Stack) -> None:
     if not keepers:
         raise _refusal(nodes[0]["pg_autoctl.role"], "there is a monitor, but no data node", PASS_ALL_NODES)
     if not monitor:
-        raise _refusal(keepers[0]["pg_autoctl.monitor"], "no host runs this monitor", PASS_ALL_NODES)
+        hint = f"enable its unit, or {PASS_ALL_NODES}"
+        raise _refusal(keepers[0]["pg_autoctl.monitor"], "no host runs this monitor", hint)
+    if as_boolean((checks := monitor.timeout("enable_health_checks")).text) is False:
+        raise _refusal(
+            checks, "without health checks, the monitor cannot detect a lost primary", "turn them on"
+        )
     if others := [node for node in nodes if node.is_monitor and node is not monitor]:
         raise _refusal(
             others[0]["pg_autoctl.role"], "this is a second monitor", "pass the hosts of one cluster"

@@ -53,7 +53,7 @@ def _daemons(deployment: Deployment) -> list[HostService]:
     severity="warning",
     summary="{program} is configured on this host, but no enabled service starts it",
     consequence="It does not run after a reboot. Its file was not reviewed.",
-    correction="Enable its service, or remove the file.",
+    correction="Enable its service, unless the cluster does not need it.",
     rollout="",
     source="systemctl(1), enable; systemd.preset(5)",
     example=RuleExample(
