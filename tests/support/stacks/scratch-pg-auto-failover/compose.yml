@@ -1,13 +1,8 @@
 x-node: &node
   image: clinic
   restart: unless-stopped
-  # Debian 12's pg_autoctl fails if it is asked to create a node that exists.
-  command:
-    - sh
-    - -c
-    - |
-      test -e "$$PGDATA/PG_VERSION" && exec pg_autoctl run
-      exec pg_autoctl create postgres --auth trust --ssl-self-signed --pg-hba-lan --run
+  # Debian 12's pg_autoctl cannot restart a node whose file has no name.
+  command: sh -c 'exec pg_autoctl create postgres --name "$$HOSTNAME" --auth trust --ssl-self-signed --pg-hba-lan --run'
   environment:
     PGUSER: clinic
     PG_AUTOCTL_MONITOR: postgres://autoctl_node@monitor/pg_auto_failover

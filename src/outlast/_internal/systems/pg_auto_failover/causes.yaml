@@ -189,15 +189,15 @@ rules:
         risk: Commands such as pg_autoctl reload need the same variable.
     permanent: true
 
-  - id: created-again
+  - id: unnamed-node
     explains: [node-behind]
-    cause: '{node} ran pg_autoctl create again when it started, and this build fails on a node that exists.'
+    cause: 'The pg_autoctl.cfg of {node} has no name, and this build of pg_autoctl fails to look one up when it starts.'
     when:
       - {log: pg_autoctl, node: subject, match: 'Monitor ERROR: +invalid input syntax for type integer'}
       - {log: pg_autoctl, node: subject, match: 'Failed to get other nodes from the monitor'}
     remedy:
-      - text: Start the node with pg_autoctl run if PGDATA/PG_VERSION exists, and create it only otherwise.
-        risk: Later changes to the options of pg_autoctl create have no effect.
+      - text: Create each node with --name. For an existing node, put its name from pg_autoctl show state in that file.
+        risk: none
     permanent: true
 
   - id: follows-without-rewind
