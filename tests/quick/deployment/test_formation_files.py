@@ -51,6 +51,12 @@ def test_a_monitor_that_is_listed_first_is_not_the_primary():
     assert [host.name for host in read_stack(["."]).hosts] == [*NODES, "mon"]
 
 
+def test_a_slot_that_is_fixed_to_an_id_of_production_prevents_a_pass():
+    Path(f"db2/{DATA}/postgresql.auto.conf").write_text("\nprimary_slot_name = 'pgautofailover_standby_7'\n")
+    (decisive,) = [own for own in read_stack(["."]).differences if own.decisive]
+    assert (decisive.file, decisive.line) == (f"db2/{DATA}/postgresql.auto.conf", 2)
+
+
 def test_a_node_with_another_major_version_prevents_a_pass():
     for host, version in {"db1": 15, "db2": 14, "db3": 15, "mon": 13}.items():
         edit(f"{host}/{CONFIG}", "port =", f"pg_ctl = /usr/lib/postgresql/{version}/bin/pg_ctl\nport =")

@@ -65,6 +65,14 @@ def test_a_guess_is_stated_once_and_marks_its_rows_even_if_they_are_folded():
         assert report is summary or report.count(f"{guessed.title} [1]") == 5
 
 
+def test_a_host_that_took_over_too_late_is_not_said_to_have_stayed_a_standby():
+    late = HostDuty("db2", "takes over", "failed", "that took 56.0 s", downtime_s=56.0)
+    never = HostDuty("db3", "takes over", "failed", "db3 was not promoted")
+    finding = replace(LOSS, kind=FindingKind.NO_FAILOVER)
+    assessment = failing_assessment(coverage=(late, never), findings=(finding,))
+    assert "did not fail over to db3;" in printed(print_assessment_summary, assessment, "last")
+
+
 def test_each_report_counts_the_duties_and_gives_a_shared_reason_once():
     summary = printed(print_assessment_summary, TOURED, "last")
     for report in (summary, printed(print_assessment, TOURED, verbose=True), html(TOURED)):

@@ -3,6 +3,7 @@
 import shutil
 
 import pytest
+from formation_files import write_formation
 from lab_ssh import EXAMPLE
 from many_entries import edit, spec_of
 
@@ -34,6 +35,14 @@ def test_red_hats_own_names_get_units():
     node.supply("/etc/systemd/system-preset/50.preset", preset)
     supply_packaged_units([node])
     assert [service.program for service in services_of(node)] == ["postgres", "repmgrd", "pgpool"]
+
+
+def test_the_replication_role_of_pg_autoctl_is_a_guess_where_a_node_must_rewind(tmp_path):
+    write_formation(tmp_path)
+    spec = spec_of(tmp_path)
+    guesses = {failure.drill.name: failure.guesses for failure in system(spec.system).failures(spec)}
+    role = "the lab created the replication role as a superuser, as pg_autoctl does"
+    assert role in guesses["tour-db1-to-db2"] and role not in guesses["network-blip"]
 
 
 def test_a_guess_is_linked_only_to_the_failures_that_it_decides(tmp_path):

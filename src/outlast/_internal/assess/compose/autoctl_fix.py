@@ -26,6 +26,7 @@ _LOCATIONS: Final = ("PGDATA", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_RUNTIME_
 _FENCE: Final = "timeout.network_partition_timeout"
 _MONITOR_URI: Final = "pg_autoctl.monitor"
 _SYNC_STANDBYS: Final = "formation.number_sync_standbys"
+_NOT_APPLIED: Final = "Not applied. Repeat this when pg_autoctl show state lists the node as healthy."
 _DEFAULTS: Final = {**MONITOR_DEFAULTS, **KEEPER_DEFAULTS}
 
 
@@ -66,6 +67,7 @@ class AutoctlChange:
     def exec_arguments(self) -> list[str]:
         """Return the arguments with which Compose makes the change in the running container."""
         script = " && ".join(" ".join(parts) for parts in self._commands(list(self.new)))
+        script += f' || {{ echo "{_NOT_APPLIED}" >&2; exit 1; }}'
         index = [] if self.container.number == "1" else ["--index", self.container.number]
         return ["exec", "-T", "-u", self._user, *index, self.container.service, "sh", "-c", script]
 

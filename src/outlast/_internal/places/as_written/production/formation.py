@@ -74,6 +74,13 @@ def complete_formation(stack: Stack) -> None:
     if admits_only_superuser(stack):
         lab = "the lab's clients have a role of their own, with the same rules"
         stack.differ(stack.origin, "pg_hba.conf admits only the superuser", lab, decisive=False)
+    for node in deployment.keepers:
+        slot = node.server.parameters["primary_slot_name"]
+        if slot.file.endswith("postgresql.auto.conf") and slot.text.startswith("pgautofailover_standby_"):
+            yours = f"primary_slot_name is fixed to {slot.text}, which overrides pg_autoctl's choice"
+            stack.differ(
+                slot.file, yours, "the lab leaves it out, because its nodes have other ids", line=slot.line
+            )
     is_trusting = all(node["postgresql.auth_method"].text == "trust" for node in nodes)
     lines = [f"*:*:*:{user}:{RANDOM_PASSWORD}\n" for user in unknown if user in FORMATION_ROLES]
     if lines and not is_trusting and not any(host.matching("*pgpass") for host in stack.hosts):

@@ -95,6 +95,8 @@ def _roles(stack: Stack) -> Iterator[_Guess]:
     uses_rewind = any(node.uses_rewind for node in Deployment.of(stack).patroni.nodes)
     if uses_rewind and rewinder != created["superuser"][0]:
         yield _Guess(f"the lab created the role {rewinder} with the grants that pg_rewind needs", _rewinds)
+    if any(FIRST_BOOT not in node.service.host.files for node in Deployment.of(stack).keepers):
+        yield _Guess("the lab created the replication role as a superuser, as pg_autoctl does", _rewinds)
     if any(_is_supplied(server.host, FIRST_BOOT) for server in running(stack, "postgres")):
         yield _Guess(
             "the lab created the roles for replication and failover as superusers", _replaces_primary

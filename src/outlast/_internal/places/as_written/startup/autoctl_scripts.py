@@ -36,7 +36,8 @@ chmod 700 "$data"
 # These describe the roles in production, and the ids that its monitor assigned.
 rm -f "$given"/data/{*.signal,postgresql-auto-failover-standby.conf,PG_VERSION,postmaster.*}
 touch "$given/data/postgresql.auto.conf"
-sed -i '/^synchronous_standby_names/d; /^primary_slot_name/d' "$given/data/postgresql.auto.conf"
+sed -i '/^synchronous_standby_names/d; /^primary_slot_name.*pgautofailover_standby_/d' \
+  "$given/data/postgresql.auto.conf"
 
 restore() {
   includes=$(grep "^include 'postgresql-auto-failover" "$data/postgresql.conf" || true)
