@@ -68,7 +68,7 @@ def test_a_guess_is_stated_once_and_marks_its_rows_even_if_they_are_folded():
 def test_a_host_that_took_over_too_late_is_not_said_to_have_stayed_a_standby():
     late = HostDuty("db2", "takes over", "failed", "that took 56.0 s", downtime_s=56.0)
     never = HostDuty("db3", "takes over", "failed", "db3 was not promoted")
-    finding = replace(LOSS, kind=FindingKind.NO_FAILOVER)
+    finding = replace(LOSS, kind=FindingKind.NO_FAILOVER, by_design=False)
     assessment = failing_assessment(coverage=(late, never), findings=(finding,))
     assert "did not fail over to db3;" in printed(print_assessment_summary, assessment, "last")
 

@@ -106,10 +106,11 @@ class AutoctlChange:
         """Return the commands that edit pg_autoctl.cfg.
 
         A keeper overwrites that file while it creates its node, and again when it starts. So the commands fail unless
-        the node exists and the values stay.
+        the node exists and the values stay. It also rewrites the file during the reload that ``config set`` triggers,
+        which would undo an edit of the URI, so that comes first.
         """
         config, edits, checks = f"{self._program} config", [], []
-        for key in keys:
+        for key in sorted(keys, key=lambda key: key != _MONITOR_URI):
             value = self.new[key]
             if key == _MONITOR_URI:  # it may hold a password, which must be in no command line
                 options = value[len(self.old[key]) :]
@@ -125,7 +126,7 @@ class AutoctlChange:
         settle = f"sleep {_START_S}"
         # If PostgreSQL is not running, a reload sends SIGHUP to all of the user's processes, including this hook.
         is_running = f'{self._psql()} -c ""'
-        return [is_created, settle, *edits, is_running, f"{self._program} reload", settle, *checks]
+        return [is_created, settle, is_running, *edits, f"{self._program} reload", settle, *checks]
 
     @property
     def _program(self) -> str:

@@ -39,11 +39,7 @@ def keeper_steps(before: Stack, after: Stack, edits: Sequence[FileEdit]) -> tupl
 def _edit_commands(old: AutoctlNode, new: AutoctlNode, edit: FileEdit) -> list[str]:
     """Return the commands that edit pg_autoctl.cfg. They extend the monitor's URI without showing its password."""
     # pg_autoctl rewrites its file, so an edit cannot rely on the neighbouring lines.
-    lines = [
-        shlex.join(_autoctl(old, "config", "set", f"timeout.{key}", str(value)))
-        for key, value in new.timeouts.items()
-        if value != old.timeouts[key]
-    ]
+    lines = []
     if options := new.monitor_uri.removeprefix(old.monitor_uri):
         escaped = options.replace("&", r"\&")
         append = shlex.join(
@@ -51,6 +47,10 @@ def _edit_commands(old: AutoctlNode, new: AutoctlNode, edit: FileEdit) -> list[s
         )
         is_there = shlex.join(["grep", "-qF", options, edit.path])
         lines += [f"{is_there} || {append}", is_there]
+    # This triggers a reload, in which the keeper rewrites the file. That could undo a later edit of the URI.
+    for key, value in new.timeouts.items():
+        if value != old.timeouts[key]:
+            lines.append(shlex.join(_autoctl(old, "config", "set", f"timeout.{key}", str(value))))
     return lines
 
 
