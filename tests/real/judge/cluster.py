@@ -110,6 +110,10 @@ class RealCluster(ABC):
                     found[host] = states.split()
         return found
 
+    def waits_for_standby(self) -> bool:
+        """Return whether PostgreSQL has a synchronous standby, whatever the manager reports."""
+        return any({"sync", "quorum"} & set(states) for states in self.primaries().values())
+
     def health_problem(self) -> str:
         """Return what is missing for one primary with two streaming standbys, or an empty string."""
         primaries = self.primaries()

@@ -72,11 +72,21 @@ class PatroniCluster(RealCluster):
     def restore(self) -> None:
         self.wait_until_healthy()
         (primary,) = self.primaries()
+        if self._is_synchronous(primary) and not self.waits_for_standby():
+            self._renew_synchronous_standby(primary)
         if primary != FIRST:
             self._make_first_eligible(primary)
             self.site.run(primary, f"patronictl switchover --force --candidate {FIRST}")
             self.site.wait_for(FIRST, f"curl -sf http://{FIRST}:8008/primary", "the switchover", 60)
         self.site.wait_for(FIRST, f"ip address | grep {ADDRESSES['db-vip']}/", "the virtual address")
+        self.wait_until_healthy()
+
+    def _renew_synchronous_standby(self, primary: str) -> None:
+        """A restarted Patroni 3.0.2 empties synchronous_standby_names, and sets it only when the standby changes."""
+        (listed,) = [host for host, role in self._roles(primary).items() if role == "sync_standby"]
+        self.site.run(listed, f"systemctl stop {self.unit}")
+        until_ready(lambda: "" if self.waits_for_standby() else "there is none", "a synchronous standby", 90)
+        self.start_manager(listed)
         self.wait_until_healthy()
 
     def _make_first_eligible(self, primary: str) -> None:

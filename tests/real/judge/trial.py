@@ -35,6 +35,7 @@ class Outcome:
 
 def run_trial(cluster: RealCluster, failure: Failure) -> Outcome:
     """Run a failure on a cluster whose primary is the first host."""
+    was_synchronous = cluster.waits_for_standby()
     with running_workload(cluster, pinned=failure.pinned) as workload:
         until_time(time.monotonic() + START_S)
         until_ready(
@@ -60,6 +61,8 @@ def run_trial(cluster: RealCluster, failure: Failure) -> Outcome:
         deadline = origin + failure.duration_s
         if failure.returns:
             unrecovered = _wait_for_recovery(cluster, workload, deadline)
+            if was_synchronous and not cluster.waits_for_standby():
+                unrecovered = unrecovered or "commits no longer wait for a standby"
         else:
             until_time(deadline)
             unrecovered = "" if workload.has_committed_since(deadline - 2) else "writes still fail"
