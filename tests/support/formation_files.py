@@ -56,9 +56,12 @@ def write_formation(top: Path, *, is_synchronous: bool = True) -> None:
         for name in NODES.values()
     ]
     number = {"value": str(int(is_synchronous)), "setting": "number_sync_standbys", "nodename": "default"}
+    standbys = "ANY 1 (pgautofailover_standby_2)" if is_synchronous else ""
+    primary = {"value": f"'{standbys}'", "setting": "synchronous_standby_names", "nodename": NODES["db1"]}
+    settings = {"nodes": rows, "formation": [number], "primary": [primary]}
     files = {
         "hosts": "192.0.2.11 db1\n192.0.2.12 db2\n192.0.2.13 db3\n192.0.2.10 mon\n",
-        "pg_autoctl-settings.json": json.dumps({"nodes": rows, "formation": [number]}, indent=4) + "\n",
+        "pg_autoctl-settings.json": json.dumps(settings, indent=4) + "\n",
         f"mon/{CONFIG}": _MONITOR,
         f"mon/{DATA}/postgresql.auto.conf": "pgautofailover.health_check_period = '1s'\n",
     }
@@ -70,8 +73,8 @@ def write_formation(top: Path, *, is_synchronous: bool = True) -> None:
     for host, name in NODES.items():
         files[f"{host}/{CONFIG}"] = _KEEPER.format(host=host, name=name)
         files[f"{host}/{DATA}/postgresql-auto-failover.conf"] = "wal_sender_timeout = '30s'\n"
-        standbys = "ANY 1 (pgautofailover_standby_2)" if host == "db1" and is_synchronous else ""
-        files[f"{host}/{DATA}/postgresql.auto.conf"] = f"synchronous_standby_names = '{standbys}'\n"
+        own = standbys if host == "db1" else ""
+        files[f"{host}/{DATA}/postgresql.auto.conf"] = f"synchronous_standby_names = '{own}'\n"
     for name, text in files.items():
         (top / name).parent.mkdir(parents=True, exist_ok=True)
         (top / name).write_text(text)

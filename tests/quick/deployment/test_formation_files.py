@@ -1,5 +1,6 @@
 """Reading, reviewing and patching the files of a pg_auto_failover cluster."""
 
+import json
 import shutil
 from pathlib import Path
 
@@ -55,6 +56,29 @@ def test_a_slot_that_is_fixed_to_an_id_of_production_prevents_a_pass():
     Path(f"db2/{DATA}/postgresql.auto.conf").write_text("\nprimary_slot_name = 'pgautofailover_standby_7'\n")
     (decisive,) = [own for own in read_stack(["."]).differences if own.decisive]
     assert (decisive.file, decisive.line) == (f"db2/{DATA}/postgresql.auto.conf", 2)
+
+
+@pytest.mark.parametrize(
+    ("line", "is_weaker"),
+    [
+        ("synchronous_standby_names = ''", True),
+        ("", True),
+        ("synchronous_standby_names = '*'", True),
+        ("synchronous_standby_names = 'ANY 1 (b, a)'", False),
+    ],
+)
+def test_a_primary_that_promises_less_than_its_monitor_relies_on_cannot_pass(line, is_weaker):
+    primary = [{"nodename": NODES["db2"], "value": "'ANY 1 (a, b)'"}]
+    Path(SETTINGS).write_text(json.dumps(json.loads(Path(SETTINGS).read_text()) | {"primary": primary}))
+    Path(f"db2/{DATA}/postgresql.auto.conf").write_text(line + "\n")
+    errors = [item.rule for item in review_files(["."]) if item.severity == "error"]
+    assert errors == ["standby-names-overridden"] * is_weaker
+    assert any(own.decisive for own in read_stack(["."]).differences) == is_weaker
+
+
+def test_the_review_reports_a_monitor_without_health_checks():
+    edit(f"mon/{DATA}/postgresql.auto.conf", "health_check_period = '1s'", "enable_health_checks = off")
+    assert [item.rule for item in review_files(["."]) if item.severity == "error"] == ["no-candidate"]
 
 
 def test_a_node_with_another_major_version_prevents_a_pass():

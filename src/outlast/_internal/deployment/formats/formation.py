@@ -15,6 +15,7 @@ from outlast._internal.deployment.formats.yaml import read_yaml
 PRIORITY: Final = "candidate priority"
 QUORUM: Final = "replication quorum"
 SYNC_STANDBYS: Final = "number_sync_standbys"
+STANDBY_NAMES: Final = "synchronous_standby_names"
 _VALUES: Final = {
     PRIORITY: ("100|[0-9]{1,2}", "an integer from 0 to 100"),
     QUORUM: ("true|false", "true or false"),
@@ -41,6 +42,8 @@ def read_formation(source: Source) -> dict[tuple[str, str], FileSetting]:
             if not re.fullmatch(pattern, at.text.lower()):
                 raise ConfigError(f"{name.text} must be {expected}", file=at.file, line=at.line, hint=_HINT)
             values[name.text, owner.text] = at
+    if primary := settings["primary.0.nodename"].text:
+        values[STANDBY_NAMES, primary] = settings["primary.0.value"]
     return values
 
 

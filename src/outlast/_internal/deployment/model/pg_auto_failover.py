@@ -17,12 +17,14 @@ from outlast._internal.deployment.formats.conf_units import as_number
 from outlast._internal.deployment.formats.formation import (
     PRIORITY,
     QUORUM,
+    STANDBY_NAMES,
     SYNC_STANDBYS,
     read_formation,
     set_arguments,
 )
 from outlast._internal.deployment.formats.pg_autoctl import read_autoctl_config, with_autoctl_option
 from outlast._internal.deployment.formats.settings import Edit, FileSetting, FileSettings
+from outlast._internal.deployment.formats.standby_names import standby_names
 from outlast._internal.deployment.formats.values import connection_options
 from outlast._internal.deployment.hosts import HostFile
 from outlast._internal.deployment.model.addresses import AddressBook
@@ -264,6 +266,21 @@ class FormationSettings:
             if wanted.priority(node) != self.priority(node):
                 values.append((PRIORITY, node, wanted.priority(node)))
         return [set_arguments(self.name, *value) for value in values]
+
+    def weakened_standby_names(self, keepers: Sequence[AutoctlNode]) -> FileSetting | None:
+        """Return the primary's ``synchronous_standby_names`` if it promises less than the monitor relies on.
+
+        A keeper sets it only when its state changes, so an edit by hand lasts until the next failover.
+        """
+        primary = next((node for node in keepers if self.at(STANDBY_NAMES, node.name)), keepers[0])
+        host, path = primary.service.host, f"{primary.pgdata}/{AUTO_CONF}"
+        at = data_directory_files(host, primary.pgdata, "").parameters[STANDBY_NAMES]
+        own = standby_names(at.text)
+        if assigned := self.at(STANDBY_NAMES, primary.name):
+            wanted = standby_names(assigned.text.strip("'"))
+            is_weaker = own.count < wanted.count or (wanted.count and set(own.names) - set(wanted.names))
+            return at if is_weaker and host.origin_of(path) else None
+        return at if at and not own.count and self.sync_under(primary.name) != "off" else None
 
     def sync_under(self, primary: str) -> Literal["off", "on", "quorum"]:
         """Return the value of ``sync`` in a cluster file that applies while a node is the primary."""

@@ -44,9 +44,12 @@ def check_copies(deployment: Deployment) -> Iterator[Problem]:
     if not deployment.is_placed:
         return
     comparison = HostComparison(deployment)
+    without_data = deployment.witness_hosts
+    if keepers := {node.settings.host for node in deployment.keepers}:  # the monitor may not be enabled
+        without_data = {host.name for host in deployment.stack.hosts} - keepers
     for program, copies in comparison.parts:
         for own in copies:
-            is_witness = own.host in deployment.witness_hosts and program in ("repmgrd", "postgres", "")
+            is_witness = own.host in without_data and program in ("repmgrd", "postgres", "")
             if len(copies) >= _HOSTS_MIN and not is_witness:
                 others = [copy for copy in copies if copy is not own]
                 yield from _differences(own, others, comparison, is_whole=deployment.stack.is_by_host)

@@ -161,9 +161,14 @@ def check_commit_waits_for_readers(server: ServerParameters) -> Iterator[Problem
     severity="warning",
     summary="{key} is {value}, so replication is asynchronous",
     consequence="A failover can lose committed writes.",
-    correction="If no write may be lost, {first}set it to '{names}'.",
+    correction="If no write may be lost, {first}set it to '{names}'.{how}",
     cost=f"Each commit takes a round trip to a standby. {BLOCKED_WRITES}",
-    usual_words={"key": "synchronous_standby_names", "first": SPARE_STANDBY_FIRST, "names": "ANY 1 (*)"},
+    usual_words={
+        "key": "synchronous_standby_names",
+        "first": SPARE_STANDBY_FIRST,
+        "names": "ANY 1 (*)",
+        "how": " With pg_auto_failover, use 'pg_autoctl set node replication-quorum true', and edit no file.",
+    },
     source='PostgreSQL manual, "Synchronous Replication"',
     example=RuleExample(
         cluster="repmgr",
@@ -189,7 +194,9 @@ def check_asynchronous(deployment: Deployment) -> Iterator[Problem]:
         with skipping_unknown:
             if not server.has_patroni and not server.is_synchronous:
                 names = "*" if server.is_older_than(10) else "ANY 1 (*)"
-                yield Problem(server["synchronous_standby_names"], {"names": names, "first": first})
+                yield Problem(
+                    server["synchronous_standby_names"], {"names": names, "first": first, "how": ""}
+                )
 
 
 @NO_SPARE_SYNC_STANDBY

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from outlast._internal.deployment.formats.conf_units import as_boolean
 from outlast._internal.deployment.formats.formation import PRIORITY
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.review.comparing import repeated
@@ -32,7 +33,11 @@ def check_names(deployment: Deployment) -> Iterator[Problem]:
 
 @NO_CANDIDATE
 def check_candidates(deployment: Deployment) -> Iterator[Problem]:
-    """Report the priorities of 0 if fewer than two nodes have another."""
+    """Report a monitor that checks no node, and the priorities of 0 if fewer than two nodes have another."""
+    if deployment.monitor:
+        checks = deployment.monitor.timeout("enable_health_checks")
+        if as_boolean(checks.text) is False:
+            yield Problem(checks, fix=checks.set_to("on"))
     barred, candidates = _barred_nodes(deployment)
     if candidates < 2:
         yield from barred
