@@ -114,6 +114,12 @@ def test_a_backup_directory_that_holds_the_archive_is_an_error():
     assert [(item.file, item.severity) for item in found] == [(f"db1/{CONFIG}", "error")]
 
 
+def test_a_backup_directory_far_from_the_data_is_a_warning():
+    edit(f"db1/{CONFIG}", "/var/lib/postgresql/backup/node_1", "/mnt/backups")
+    found = [item for item in review_files(["."]) if item.rule == "backup-directory-in-use"]
+    assert [(item.file, item.severity) for item in found] == [(f"db1/{CONFIG}", "warning")]
+
+
 def test_loose_files_reach_their_own_hosts():
     Path("hosts").unlink()
     deployment = Deployment.of(read_stack(["."]))

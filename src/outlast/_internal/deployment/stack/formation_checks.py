@@ -38,7 +38,8 @@ def require_whole_formation(stack: Stack) -> None:
         _require_supported(node)
     monitor, keepers = deployment.monitor, deployment.keepers
     if not keepers:
-        raise _refusal(nodes[0]["pg_autoctl.role"], "there is a monitor, but no data node", PASS_ALL_NODES)
+        hint = f"enable their units, or {PASS_ALL_NODES}"
+        raise _refusal(nodes[0]["pg_autoctl.role"], "there is a monitor, but no data node", hint)
     if not monitor:
         hint = f"enable its unit, or {PASS_ALL_NODES}"
         raise _refusal(keepers[0]["pg_autoctl.monitor"], "no host runs this monitor", hint)
@@ -77,7 +78,7 @@ def _require_supported(node: AutoctlNode) -> None:
         raise _refusal(kind, f"this node is a Citus {kind.text}, and Outlast cannot test a Citus formation")
     if node.monitor_uri == "PG_AUTOCTL_DISABLED":
         reason = "this node's monitor is disabled, so nothing starts a failover"
-        raise _refusal(node["pg_autoctl.monitor"], reason, "run: pg_autoctl enable monitor")
+        raise _refusal(node["pg_autoctl.monitor"], reason, "run: pg_autoctl enable monitor MONITOR_URI")
     try:
         conninfo_to_dict(node.monitor_uri)
     except (psycopg.Error, UnicodeError):  # libpq's message may quote the password

@@ -84,10 +84,13 @@ class FormationInstallation(Installation):
                 for host in self._nodes:
                     refusals = _REFUSAL.findall(self._logs.text(host, "postgresql"))
                     if len(refusals) > _REFUSALS_MAX:
+                        # After a refusal, libpq tries again without TLS, and is refused for another reason.
+                        reasons = "\n".join(dict.fromkeys(refusals[-4:]))
                         raise RejectedFilesError(
                             f"{host.name} keeps refusing pg_autoctl after {self._newest} was added:"
-                            f"{self._logs.quoted(refusals[-1])}",
-                            hint="check its pg_hba.conf, and the passwords in each node's pg_autoctl.cfg and .pgpass",
+                            f"{self._logs.quoted(reasons)}",
+                            hint="check the passwords in each node's pg_autoctl.cfg, .pgpass and any primary_conninfo, "
+                            "and then pg_hba.conf",
                         )
             failure.result()
         finally:

@@ -12,9 +12,10 @@ from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 @ReviewRule(
     name="backup-directory-in-use",
-    title="pg_autoctl's backup directory has another use",
+    title="pg_autoctl's backup directory has another use, or is far from pgdata",
     severity="error",
-    summary="backup_directory overlaps {path}",
+    summary="backup_directory {relation} {path}",
+    usual_words={"relation": "overlaps"},
     consequence="To rebuild the node, pg_autoctl empties that directory, deletes pgdata, and renames one to the other.",
     correction="Use a directory of its own, beside pgdata and on the same file system.",
     source="pg_auto_failover's pgctl.c, pg_basebackup",
@@ -38,3 +39,6 @@ def check_backup_directory(deployment: Deployment) -> Iterator[Problem]:
             yield Problem(at, {"path": node.pgdata})
         elif erased:
             yield Problem(at, {"path": erased[0]})
+        elif not PurePosixPath(at.text).is_relative_to(PurePosixPath(node.pgdata).parent):
+            words = {"relation": "may be on another file system than", "path": node.pgdata}
+            yield Problem(at, words, is_certain=False)
