@@ -62,6 +62,14 @@ def test_a_node_that_could_never_rejoin_is_reported(staging):
     assert errors["rejoin-refused"].startswith("db1 cannot log in to db2")
 
 
+def test_a_working_directory_that_is_gone_is_reported(staging):
+    unit, reload = "/etc/systemd/system/pgautofailover.service", "systemctl daemon-reload"
+    change = f"sed -i.sound '/^WorkingDirectory/s|=.*|=/home/gone|' {unit}; {reload}"
+    with staging.changed("db2", change, f"mv {unit}.sound {unit}; {reload}"):
+        errors = errors_in_copy(staging, "directory")
+    assert list(errors) == ["cannot-read"] and "db2 cannot use /home/gone" in errors["cannot-read"]
+
+
 def test_a_wrong_password_for_the_monitor_is_reported(staging):
     with staging.changed("db2", f"sed -i s/@monitor/-old@monitor/ {CONFIG}", f"sed -i s/-old@/@/ {CONFIG}"):
         errors = errors_in_copy(staging, "password")

@@ -120,6 +120,11 @@ def test_a_backup_directory_far_from_the_data_is_a_warning():
     assert [(item.file, item.severity) for item in found] == [(f"db1/{CONFIG}", "warning")]
 
 
+def test_a_working_directory_that_the_files_do_not_show_is_listed():
+    edit("db2/etc/systemd/system/pgautofailover.service", "User =", "WorkingDirectory = /home/gone\nUser =")
+    assert [own.file for own in read_stack(["."]).differences if "/home/gone" in own.yours] == ["db2"]
+
+
 def test_loose_files_reach_their_own_hosts():
     Path("hosts").unlink()
     deployment = Deployment.of(read_stack(["."]))

@@ -43,6 +43,7 @@ class UnitFact:
         program: The program that the unit runs, such as ``patroni``, or "" if it is not known.
         files: The unit file and drop-ins.
         hides_watchdog: The directive that denies the service access to the watchdog device, or "".
+        directory: ``WorkingDirectory`` as systemd shows it, which is after a ``!`` if it may be missing.
     """
 
     name: str
@@ -51,6 +52,7 @@ class UnitFact:
     is_enabled: bool
     files: list[str] = field(default_factory=list)
     hides_watchdog: str = ""
+    directory: str = ""
 
 
 @dataclass(slots=True)

@@ -39,6 +39,7 @@ why() {
 is_open_to() { [ "$(find -H "$1" -maxdepth 0 -perm "/$2")" ]; }
 check_read() { [ -r "$1" ] || why "$1"; }
 check_write() { if [ -e "$1" ]; then [ -w "$1" ] || why "$1"; else [ -w "${1%/*}" ] || why "${1%/*}"; fi; }
+check_enter() { [ -d "$1" ] && [ -x "$1" ] || why "$1"; }
 check_device() { [ -w "$1" ] || why "$1"; }
 check_data() { [ -w "$1" ] && ! is_open_to "$1" 027 || why "$1"; }
 check_key() { [ -r "$1" ] && ! is_open_to "$1" 037 || why "$1"; }
@@ -108,7 +109,7 @@ done
 """
 _USES: Final[Mapping[str, Any]] = {
     **dict.fromkeys(("run", "remote", "secure"), "run"),
-    **dict.fromkeys(("read", "key", "script"), "read"),
+    **dict.fromkeys(("read", "key", "script", "enter"), "read"),
     **dict.fromkeys(("write", "data"), "write"),
     **dict.fromkeys(("archive", "stanza"), "archive"),
     **dict.fromkeys(("ssh", "known_hosts"), "ssh"),
@@ -337,6 +338,9 @@ def _configured_files(
         yield _Question("key" if name == "ssl_key_file" else "read", path, name)
         if "cert" in name.lower():
             yield _Question("certificate", path, name)
+    for unit in host.facts.units:
+        if (unit.name, unit.program) == (service.fact.unit, program) and unit.directory.startswith("/"):
+            yield _Question("enter", unit.directory, "WorkingDirectory")
     yield from _logs(service, settings)
     if program == "patroni":
         section = service.patroni_config.settings.below("postgresql")

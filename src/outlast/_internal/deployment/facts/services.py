@@ -84,7 +84,7 @@ done
   systemctl is-active "$unit.service" </dev/null
   record properties "$unit"
   systemctl show "$unit.service" -p Id,SubState,FragmentPath,DropInPaths,ExecStart,ConditionResult \
-    -p ConditionTimestampMonotonic,PrivateDevices,DevicePolicy,DeviceAllow,InaccessiblePaths </dev/null
+    -p ConditionTimestampMonotonic,PrivateDevices,DevicePolicy,DeviceAllow,InaccessiblePaths,WorkingDirectory </dev/null
 done
 """
 _READ: Final = r"""
@@ -353,6 +353,7 @@ def _units(records: Records, processes: list[ProcessFact]) -> Iterator[UnitFact]
             is_enabled=bool(words & {"enabled", "enabled-runtime"}),
             files=printable(f"{shown.get('FragmentPath', '')} {shown.get('DropInPaths', '')}").split(),
             hides_watchdog=_hides_watchdog(shown),
+            directory=printable(shown.get("WorkingDirectory", "")),
         )
 
 
