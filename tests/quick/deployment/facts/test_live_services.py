@@ -39,7 +39,7 @@ vrrp_instance db {
 @pytest.fixture
 def host():
     """A host whose commands run on this machine."""
-    facts = SimpleNamespace(name="db1", unobserved=[], permissions=[], logins=[])
+    facts = SimpleNamespace(name="db1", unobserved=[], permissions=[], logins=[], units=[])
     return SimpleNamespace(access=MachineAccess(["env"]), facts=facts, is_root=False, service=lambda _: None)
 
 
