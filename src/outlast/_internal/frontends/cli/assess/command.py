@@ -98,9 +98,10 @@ def _is_program(words: Sequence[str], before: Mapping[str, object]) -> bool:
         "--budget",
         type=Duration(),
         default="10m",
-        show_default=True,
         metavar="D",
-        help="Time limit. Unless you set one, the list of failures and its fix may take up to 45m.",
+        help="Strict time limit. Without one, the failures and their fix may take up to 45m. Once they are done, "
+        "optional work such as the simulation gets what is left of the first 10m. --in-place, --compose and "
+        "--kubernetes have no limit by default.",
     ),
     click.option(
         "--only",
