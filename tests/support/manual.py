@@ -1,4 +1,4 @@
-"""Takes the commands out of the README, the install page, the tutorials and the guides, and runs them.
+"""Takes the commands out of the README, the install page, the tutorial and the guides, and runs them.
 
 A page is one shell session, run from top to bottom:
 
@@ -31,12 +31,9 @@ from outlast._internal.lab.hosts.state import runs_folder
 ROOT = Path(__file__).parents[2]
 README = ROOT / "README.md"
 INSTALL = ROOT / "docs/install.md"
-TUTORIALS = tuple(
-    ROOT / f"docs/tutorial/{name}.md"
-    for name in ("first-drill", "your-cluster", "your-application", "your-ci")
-)
+TUTORIAL = ROOT / "docs/tutorial.md"
 GUIDES = {page.stem: page for page in sorted((ROOT / "docs/guides").glob("*.md"))}
-PAGES = (README, INSTALL, *TUTORIALS, *GUIDES.values())
+PAGES = (README, INSTALL, TUTORIAL, *GUIDES.values())
 
 NOT_RUN = {
     "outlast assess staging": "it needs an attached cluster; tests/real/test_in_place.py assesses one",

@@ -28,7 +28,7 @@ GROWTH_SUITE, GROWTH_S = "raft-growth", 120
 """This suite takes three hours as shipped. It runs for two rounds of its faults, without its growth limits."""
 ALONE_SUITES = ("drivers", "isolation", "raft-cascading", "raft-failure")
 """These keep every core busy, or have time limits that a second lab could break."""
-ALONE_GUIDES = ("readme", "tutorials", "assess", "failure-rates", "driver-settings", "ready-made-labs")
+ALONE_GUIDES = ("readme", "clean_clone", "assess", "failure-rates", "driver-settings", "ready-made-labs")
 """These start several labs themselves, or run one of those suites."""
 
 OPTIONS = {

@@ -23,7 +23,8 @@ from manual import (
     INSTALL,
     README,
     ROOT,
-    TUTORIALS,
+    TUTORIAL,
+    ExampleBlock,
     ManualReader,
     examples,
 )
@@ -76,12 +77,11 @@ def test_the_readme_works(tmp_path: Path) -> None:
 @pytest.mark.lab
 @pytest.mark.slow
 @pytest.mark.usefixtures("_labs_removed")
-def test_the_tutorials_work_in_a_clean_clone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_tutorial_works_in_a_clean_clone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("OUTLAST_CACHE", str(tmp_path / "cache"))
     clone = clean_clone(tmp_path)
     assessment = {"~/.local/state/outlast/runs/RUN": f"{runs_folder()}/*-assess-*"}
-    for page in TUTORIALS:
-        ManualReader(clone, assessment, clone / ".venv/bin").follow(examples(page), in_clone=True)
+    ManualReader(clone, assessment, clone / ".venv/bin").follow(examples(TUTORIAL), in_clone=True)
 
 
 @pytest.mark.lab
@@ -175,5 +175,8 @@ def test_the_guide_to_existing_clusters_works_over_ssh(
 
 
 @pytest.mark.lab
-def test_the_first_tutorial_works(tmp_path: Path) -> None:
-    ManualReader(tmp_path, accepts_overload=True).follow(examples(TUTORIALS[0]))
+def test_the_drills_of_the_tutorial_work(tmp_path: Path) -> None:
+    blocks = [step for step in examples(TUTORIAL) if isinstance(step, ExampleBlock)]
+    drills = [block for block in blocks if block.commands[0].startswith(("outlast drill", "outlast report"))]
+    assert drills
+    ManualReader(tmp_path, accepts_overload=True).follow(drills)

@@ -1,4 +1,4 @@
-"""Every command in the README, the install page, the tutorials and the guides is run, or listed with a reason."""
+"""Every command in the README, the install page, the tutorial and the guides is run, or listed with a reason."""
 
 from __future__ import annotations
 
@@ -10,8 +10,6 @@ import pytest
 from manual import (
     NOT_RUN,
     PAGES,
-    ROOT,
-    TUTORIALS,
     ExampleBlock,
     ExampleFile,
     ManualReader,
@@ -62,10 +60,6 @@ def test_a_command_that_no_test_runs_is_found() -> None:
 def test_every_exception_is_on_a_page_and_has_a_reason() -> None:
     text = "".join(page.read_text() for page in PAGES)
     assert [command for command, reason in NOT_RUN.items() if command not in text or not reason] == []
-
-
-def test_every_tutorial_is_followed() -> None:
-    assert set((ROOT / "docs/tutorial").iterdir()) == set(TUTORIALS)
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
