@@ -27,6 +27,8 @@ RUNS = {
     "20261227T075834Z-primary-partition-3f87": {"verdict": "fail", "acked": 848, "acked_lost": 92},
     "20261231T084450Z-primary-power-off-6388": {"verdict": "pass", "acked": 830, "acked_lost": 0},
     "20261231T084708Z-primary-partition-ffef": {"verdict": "fail", "acked_lost": 34},  # of a program
+    "20270102T012350Z-switchover-bc1d": {"verdict": "pass", "acked": 417},  # compared with a control run
+    "20270102T012358Z-tour-db1-to-db2-a72d": {"verdict": "pass", "acked": 283, "acked_lost": 0},
 }
 """The results that the release reported when it stored each run."""
 MATRIX, CAMPAIGN = "20261226T084138Z-matrix-9e20", "20261226T090134Z-campaign-ffa7"
@@ -36,8 +38,10 @@ STORED = RUNS | {
     "20261227T075946Z-campaign-2669": {"verdict": "pass"},
     "20261227T082042Z-assess-e747": {"verdict": "fail", "duration_s": 183.3},
     "20261231T080934Z-assess-e19e": {"verdict": "fail"},  # of files as written
+    "20270102T012331Z-assess-3b8b": {"verdict": "unknown", "selected_verdict": "pass"},  # with duties
+    "20270102T012341Z-assess-3e96": {"verdict": "unknown", "selected_verdict": "pass"},  # of a program
 }
-CODES = {"pass": 0, "fail": 1}
+CODES = {"pass": 0, "fail": 1, "unknown": 2}
 
 
 @pytest.fixture(autouse=True)
@@ -50,6 +54,7 @@ def _as_the_releases_left_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
         ("0.2.0/runs", "outlast"),
         ("0.6.0/runs", "outlast"),
         ("0.7.0/runs", "outlast"),
+        ("0.8.0/runs", "outlast"),
     ):
         with tarfile.open(RELEASED / f"{archive}.tar.gz") as packed:
             packed.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
@@ -66,7 +71,8 @@ def test_the_report_is_that_of_the_release(name: str, capsys, tmp_path: Path) ->
     code, report = ask(capsys, "report", name, "--html", str(tmp_path / "page.html"))
     assert {key: report.get(key) for key in STORED[name]} == STORED[name]
     assert code == CODES[report["verdict"]]
-    assert report["verdict"].upper() in (tmp_path / "page.html").read_text()
+    label = "PARTIAL" if "selected_verdict" in STORED[name] else report["verdict"].upper()
+    assert label in (tmp_path / "page.html").read_text()
 
 
 @pytest.mark.parametrize("name", RUNS)
