@@ -46,8 +46,6 @@ NOT_RUN = {
     "outlast install postgresql-common": "it needs apt's package lists, and would change the shared cache",
     "outlast notify": "it runs until it is stopped; tests/nightly/frontends/test_command_examples.py runs it",
     "outlast credentials": "it only prints passwords; tests/nightly/frontends/test_command_examples.py runs it",
-    "outlast drill primary-power-off --http": "it needs the reader's project; test_web_service.py tests it",
-    "outlast drill primary-power-off --setup": "it needs the reader's project; test_application.py tests it",
     "outlast assess managed --rto": "it needs the reader's project; tests/ci/assess/test_assess_program.py tests it",
     "outlast assess prod/ --": "it needs the reader's project; tests/nightly/assess tests it",
     "outlast collect": "it needs hosts to read; tests/nightly/deployment/test_collect.py tests it",

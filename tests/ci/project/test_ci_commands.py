@@ -96,7 +96,7 @@ def test_actionlint_accepts_the_workflows_and_the_actions_steps(tmp_path):
         for number, block in enumerate(re.findall(r"```yaml[^\n]*\n(.*?)```", page.read_text(), re.S)):
             if "runs-on:" in block:
                 (workflows / f"{page.stem}-{number}.yml").write_text(block)
-    assert list(workflows.glob("your-ci-*"))
+    assert list(workflows.glob("ci-*"))
     # actionlint checks steps only in a workflow.
     action = YAML().load(CHECKOUT / "action.yml")
     as_workflow = {

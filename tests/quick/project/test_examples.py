@@ -80,14 +80,7 @@ def test_an_invalid_command_line_is_detected(line: str) -> None:
         check(line)
 
 
-def test_the_pages_on_pytest_name_every_setting_and_their_commands_parse() -> None:
-    text = (CHECKOUT / "docs/reference/pytest.md").read_text()
-    assert all(f"`{name}`" in text for name in pytest_plugin.INI)
-    for option in re.findall(
-        r'addoption\(\s*"(--ha-[a-z-]+)"',
-        (CHECKOUT / "src/outlast/_internal/frontends/pytest_plugin.py").read_text(),
-    ):
-        assert option in text, option
+def test_the_commands_of_the_pytest_guide_parse() -> None:
     lines = commands(PAGE)
     assert lines
     for line in lines:

@@ -4,7 +4,7 @@
     workload: {command: {argv: [python, my_load.py]}}
 
 Outlast reads the program's commits from the servers, so the program needs no changes. See
-docs/guides/test-your-application.md.
+docs/guides/application.md.
 """
 
 from __future__ import annotations
