@@ -1,4 +1,8 @@
-"""Reads the corpus of ``bench detection``, and applies its changes to copies of its sound clusters."""
+"""Reads the corpus of ``bench detection``, and applies its changes to copies of its sound clusters.
+
+In a corpus, ``clusters/NAME/`` is a directory of hosts, and ``clusters/NAME.yaml`` holds its ``CorpusObjectives``.
+Each ``cases/ID.yaml`` is a ``CorpusCase``.
+"""
 
 from __future__ import annotations
 
