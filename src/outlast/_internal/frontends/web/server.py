@@ -7,7 +7,6 @@ import contextlib
 import logging
 import os
 import secrets
-import socket
 import stat
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -18,6 +17,7 @@ import uvicorn
 from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.frontends.web.app import make_app
 from outlast._internal.frontends.web.guard import Guard
+from outlast._internal.lab.hosts.ports import listen_on
 
 ADDRESS: Final = "127.0.0.1"
 TOKEN_CHARS_MIN: Final = 16
@@ -67,13 +67,9 @@ async def serve(port: int, token: str, ready: Callable[[str], None]) -> None:
     Raises:
         UnavailableError: The port cannot be used.
     """
-    listening = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
-    listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     try:
-        listening.bind((ADDRESS, port))
-        listening.listen()
+        listening = listen_on(port)
     except OSError as error:
-        listening.close()
         message = f"cannot listen on {ADDRESS}:{port}: {os.strerror(error.errno or 0)}"
         raise UnavailableError(
             message, hint="choose another port with --port, or use --port 0 to pick a free one"

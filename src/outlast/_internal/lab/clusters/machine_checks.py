@@ -35,7 +35,7 @@ _MECHANISMS: Final = {
     "rate": "limited rate",
     "reset": "connection resets",
 }
-ELSEWHERE: Final = "on Windows, use WSL2; on macOS, use a Linux virtual machine or docker run --privileged"
+ELSEWHERE: Final = "use Outlast's container (see docs/install.md), WSL2 or a Linux virtual machine"
 _PYTHON_MIN: Final = (3, 11)
 
 

@@ -2,17 +2,25 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
+import os
+import re
 import socket
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.lab.hosts.own_container import is_in_container
 
 GATE: Final = "lab-gate"
 """The name of a lab's port forwarder process, which listens on its published ports (see netns/launch.py)."""
 
+CONTAINER_PORTS: Final = "OUTLAST_CONTAINER_PORTS"
+"""The environment variable with a range of ports that Outlast's container publishes. Free ports come from it first."""
+
+_BACKLOG: Final = 512
 _LISTENS: Final = "0A"
 """The state of a listening socket in /proc/net/tcp. Source: proc_net_tcp of the kernel's documentation."""
 
@@ -28,23 +36,45 @@ def bind_port(name: str, port: int | None, *, else_free: bool = False) -> socket
     Raises:
         UnavailableError: The port cannot be bound, usually because it is in use.
     """
-    listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     try:
-        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        listener.bind(("127.0.0.1", port or 0))
-        # With SO_REUSEADDR, two sockets can bind the same port, so a conflict may show only at listen().
-        listener.listen(512)
+        return listen_on(port or 0)
     except OSError as error:
-        listener.close()
         if else_free and port:
             return bind_port(name, None)
         holder = port_holder(port or 0) if error.errno == errno.EADDRINUSE else ""
-        why = f"it is in use by {holder}" if holder else error.strerror
+        why = f"it is in use by {holder}" if holder else os.strerror(error.errno or 0)
         raise UnavailableError(
             f"cannot use port {port} for {name}: {why}",
             hint=f"free the port, or choose another with --set ports.{name}=PORT (0 picks any free port)",
         ) from error
-    return listener
+
+
+def listen_on(port: int) -> socket.socket:
+    """Return a socket that the user can reach at 127.0.0.1. Port 0 selects a free one. Raises OSError.
+
+    Docker forwards a published port to the container's own address, so with ``CONTAINER_PORTS`` the socket listens on
+    all of them.
+    """
+    published = _container_ports()
+    if not port:
+        for candidate in published:
+            with contextlib.suppress(OSError):
+                return socket.create_server(("", candidate), backlog=_BACKLOG)
+    return socket.create_server(("" if published and port else "127.0.0.1", port), backlog=_BACKLOG)
+
+
+def _container_ports() -> range:
+    if not (text := os.environ.get(CONTAINER_PORTS)):
+        return range(0)
+    bounds = re.fullmatch(r"([0-9]{1,5})-([0-9]{1,5})", text)
+    if not bounds or not 0 < int(bounds[1]) <= int(bounds[2]) < 2**16:
+        raise ConfigError(
+            f"expected a range of ports, such as 25500-25519, not {text!r}", key=CONTAINER_PORTS
+        )
+    if not is_in_container():
+        reason = "outside a container, this would open the lab's ports to the network"
+        raise ConfigError(reason, key=CONTAINER_PORTS, hint="unset the variable")
+    return range(int(bounds[1]), int(bounds[2]) + 1)
 
 
 def port_holder(port: int) -> str:

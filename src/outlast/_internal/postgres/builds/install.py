@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 from collections.abc import Callable, Sequence
@@ -153,8 +154,8 @@ def find(
 ) -> PostgresInstall:
     """Return the PostgreSQL installation to use.
 
-    Without a version, the bundled installation is preferred. A fetched build is chosen only when no other build
-    fits equally well, so a download rarely changes what other clusters run.
+    Without a version, $OUTLAST_POSTGRESQL gives one, or else the bundled installation is preferred. A fetched build is
+    chosen only when no other build fits equally well, so a download rarely changes what other clusters run.
 
     Args:
         version: A major or an exact version, or None for any.
@@ -170,6 +171,8 @@ def find(
     Raises:
         UnavailableError: No installation matches.
     """
+    if version is None and origin is None:
+        version = os.environ.get("OUTLAST_POSTGRESQL") or None
     candidates = [
         install
         for install in installed(origin)

@@ -26,6 +26,7 @@ from outlast._internal.lab.hosts.base import Ability
 from outlast._internal.lab.hosts.code_folders import code_folders
 from outlast._internal.lab.hosts.netns.host import NetnsHost
 from outlast._internal.lab.hosts.netns.lab_files import PID_NAME, LaunchPlan, init_pid
+from outlast._internal.lab.hosts.own_container import namespaces_hint
 from outlast._internal.lab.hosts.state import cache_folder, runs_folder
 
 LAUNCH_TIMEOUT_S: Final = 20.0
@@ -205,9 +206,7 @@ class NetnsLab(AgentLab[NetnsHost]):
         if said.startswith("refused: "):
             raise UnavailableError(
                 f"the kernel does not allow this user to create namespaces: {said.removeprefix('refused: ')}",
-                hint="run as root, or allow user namespaces with sysctl -w kernel.unprivileged_userns_clone=1 "
-                "(Debian) or sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 (Ubuntu); "
-                "either setting relaxes a restriction for every user of this machine",
+                hint=namespaces_hint(),
             )
         log = self.folder / "init.log"
         init_log = log.read_text(errors="replace") if log.exists() else ""
@@ -221,7 +220,7 @@ def _require_pidfds() -> None:
     except OSError as error:
         raise UnavailableError(
             f"labs require the pidfd_open system call, which failed: {error.strerror}",
-            hint="use Linux 5.8 or newer; if Outlast runs in a container, start the container with --privileged",
+            hint="use Linux 5.8 or newer, and start any container with --security-opt seccomp=unconfined",
         ) from error
 
 

@@ -117,10 +117,14 @@ def _become_init(folder: Path, plan: LaunchPlan, log: int, ready: int, lifeline:
         os.dup2(fd, place)
     os.setsid()
     syscalls.set_process_name(f"lab:{plan.name}")
-    syscalls.sethostname(plan.name)
     writable = [Path(path) for path in plan.writable]
     visible = [Path(path) for path in plan.visible]
-    syscalls.isolate_mounts(writable, visible)
+    try:
+        syscalls.sethostname(plan.name)
+        syscalls.isolate_mounts(writable, visible)
+    except PermissionError as error:
+        os.write(ready, f"refused: {error.strerror}".encode())
+        os._exit(1)
     for path, copy in accounts.copies(folder).items():
         syscalls.mount(str(copy), str(path), None, syscalls.MS_BIND)
     init = Init(folder, writable, visible)

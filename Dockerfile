@@ -1,0 +1,41 @@
+# Outlast, with every cluster manager and proxy. compose.yaml has the options that a container of this image needs.
+# Debian 13 packages PostgreSQL with contrib, pgvector and the managers' extensions, for x86-64 and ARM64 alike.
+FROM debian:trixie-slim
+
+# Labs use this version unless you or your files choose another.
+ENV OUTLAST_POSTGRESQL=17
+
+# Labs create their own databases and keys, so the image holds none.
+RUN mkdir -p /etc/postgresql-common/createcluster.d \
+ && echo 'create_main_cluster = false' > /etc/postgresql-common/createcluster.d/outlast.conf \
+ && apt-get update \
+ && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends \
+      postgresql-$OUTLAST_POSTGRESQL postgresql-$OUTLAST_POSTGRESQL-pgvector \
+      postgresql-$OUTLAST_POSTGRESQL-auto-failover pg-auto-failover-cli postgresql-$OUTLAST_POSTGRESQL-repmgr repmgr \
+      pgpool2 haproxy pgbouncer keepalived vip-manager2 pgbackrest etcd-server etcd-client \
+      prometheus prometheus-alertmanager prometheus-postgres-exporter \
+      ca-certificates curl git iproute2 iputils-arping iputils-ping jq nftables openssh-client openssh-server \
+      patch procps psmisc python3-venv rsync tini \
+ && rm -rf /var/lib/apt/lists/* /etc/ssh/ssh_host_* /etc/ssl/private/*
+
+# The dependencies have a layer of their own, so that a change to Outlast does not download them again.
+ENV PATH=/usr/local/bin:/opt/outlast/bin:/usr/local/sbin:/usr/sbin:/usr/bin PIP_NO_CACHE_DIR=1
+WORKDIR /usr/src/outlast
+COPY pyproject.toml constraints.txt LICENSE ./
+RUN python3 -m venv /opt/outlast \
+ && mkdir -p src/outlast && echo '__version__ = "0"' > src/outlast/__init__.py && touch README.md \
+ && pip install --constraint constraints.txt '.[all]' pytest
+COPY . .
+RUN pip install --no-deps . \
+ && install tools/container/as-owner tools/container/entrypoint /usr/local/bin \
+ && for name in outlast pgbalancer-cluster raftlog pytest; do ln -s as-owner /usr/local/bin/$name; done \
+ && useradd --uid 1000 --shell /bin/bash outlast \
+ && install -d -m 1777 /home/outlast \
+ && install -d -o outlast -g outlast /work
+
+# Labs and caches go with the container. Only the reports are kept, in the mounted directory.
+ENV container=oci LANG=C.UTF-8 HOME=/home/outlast USER=outlast \
+    OUTLAST_STATE=/home/outlast/state OUTLAST_RUNS=/work/.outlast/runs
+WORKDIR /work
+ENTRYPOINT ["as-owner", "tini", "-g", "-s", "--", "entrypoint"]
+CMD ["--help"]
