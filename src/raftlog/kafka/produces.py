@@ -1,6 +1,6 @@
 """Handles Produce requests: validates their batches, and proposes the valid ones to Raft.
 
-The checks follow Kafka's order, with the exceptions in docs/systems/raftlog.md.
+The checks follow Kafka's order, with the exceptions in tests/support/kafka_answers/differences.py.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@
 
 Epochs and states are checked when an entry is applied. A single entry ends a transaction in all its partitions and
 groups, so there is no intermediate state between open and ended. docs/contributing/design-notes.md gives the
-reasons. docs/systems/raftlog.md lists the differences from Kafka.
+reasons. tests/support/kafka_answers/differences.py lists the differences from Kafka.
 
 Source: Kafka KIP-98, KIP-360 (epochs), KIP-447 (offsets), KIP-890 (verification).
 """

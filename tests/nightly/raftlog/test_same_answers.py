@@ -1,4 +1,4 @@
-"""raftlog answers seeded sequences of requests as a real Kafka broker does, except where the manual says otherwise.
+"""raftlog answers seeded sequences of requests as a real Kafka broker does, except for the known differences.
 
 Set OUTLAST_SEEDS to a number to run that many seeds of each sequence.
 """
@@ -12,9 +12,7 @@ from pathlib import Path
 import pytest
 import skips
 from benchmarks.kafka_brokers import kafka_cluster, missing_tools
-from checkout import CHECKOUT
 from kafka_answers.comparison import BrokerPair, compare
-from kafka_answers.differences import DIFFERENCES
 from kafka_answers.groups import groups
 from kafka_answers.messages import idempotence, messages
 from kafka_answers.topics import settings, topics
@@ -23,7 +21,6 @@ from message_log import planted
 
 from raftlog.testing.local_cluster import LocalCluster
 
-MANUAL = CHECKOUT / "docs/systems/raftlog.md"
 SEEDS = range(int(os.environ.get("OUTLAST_SEEDS", "6")))
 KAFKA_SETTINGS = {
     "offsets.topic.num.partitions": 1,
@@ -57,8 +54,3 @@ def test_a_broker_that_ignores_sequence_numbers_is_noticed(kafka: str, tmp_path:
         raftlog.leader()
         found = compare(idempotence, 0, kafka, raftlog.bootstrap).unexplained
     assert any(mismatch.is_error and mismatch.raftlog == "NONE" for mismatch in found)
-
-
-def test_every_tolerated_difference_has_its_row_in_the_manual() -> None:
-    table = MANUAL.read_text(encoding="utf-8").partition("### Differences from Kafka")[2]
-    assert [known.row for known in DIFFERENCES if f"\n| {known.row}" not in table] == []

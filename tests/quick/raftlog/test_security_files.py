@@ -69,7 +69,7 @@ def test_users_file_of_the_document_works_with_a_printed_hash(
 ) -> None:
     monkeypatch.setattr("sys.stdin", io.StringIO("hunter2\n"))
     assert [main(["hash-password"]), main(["hash-password"])] == [0, 64], "the second is empty"
-    _, block = re.findall(r"```toml\n(.*?)```", Path("docs/systems/raftlog.md").read_text(), re.S)
+    *_, block = re.findall(r"```toml\n(.*?)```", Path("docs/systems/raftlog.md").read_text(), re.S)
     user = Users(private(tmp_path, block.replace('"scram:4096:…"', capsys.readouterr().out))).claimed(
         "billing"
     )

@@ -50,7 +50,7 @@ class BrokerPair:
     Attributes:
         name: The beginning of the names of this sequence's topics, groups and transactional IDs.
         sent: The requests so far.
-        unexplained: The mismatches that the manual does not list.
+        unexplained: The mismatches that are not known differences.
     """
 
     def __init__(self, kafka: BrokerEndpoint, raftlog: BrokerEndpoint, name: str, seed: int) -> None:
@@ -104,7 +104,7 @@ class BrokerPair:
         if request.api in ("end_txn", "init_producer_id"):
             until(lambda: not _is_writing_markers(self.kafka), "Kafka to write its markers")
         if request.api == "init_producer_id" and response["error_code"] == "CONCURRENT_TRANSACTIONS":
-            # The manual's row InitProducerId: Kafka needs a retry, and spends an epoch to fence a predecessor.
+            # Unlike raftlog, Kafka needs a retry, and spends an epoch to fence a predecessor.
             response = self.kafka.receive(self.kafka.send(request))
             if response["error_code"] in ("PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"):
                 raise StatesDivergedError  # Only Kafka has aborted the open transaction for a wrong epoch.

@@ -1,4 +1,4 @@
-"""The mismatches that are tolerated, each under its row of "Differences from Kafka" in docs/systems/raftlog.md."""
+"""The tolerated differences from Kafka. Add those that can affect an application to docs/systems/raftlog.md."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from raftlog.store.topic import SETTINGS
 class KnownDifference(NamedTuple):
     """A kind of mismatch. Its APIs are separated by spaces, and its field is the end of a mismatch's path."""
 
-    row: str
+    subject: str
     apis: str
     field: str
     applies: Callable[[Mismatch], bool]
@@ -267,7 +267,6 @@ DIFFERENCES = (
         lambda it: _values("INVALID_TXN_STATE", "NONE")(it) and not it.request.values["committed"],
     ),
 )
-"""In the order of the manual. A row is named by its first words."""
 
 
 def tolerating(mismatch: Mismatch) -> list[KnownDifference]:

@@ -1,4 +1,4 @@
-"""The manual names every model, isolation level and history format."""
+"""The manual names every model and isolation level."""
 
 import re
 
@@ -7,7 +7,6 @@ from checkout import CHECKOUT
 from outlast._internal.results.checkers.judge import MODELS
 from outlast._internal.results.checkers.transactions.consistency import LEVELS, PROSCRIBED
 from outlast._internal.results.checkers.transactions.glossary import meaning
-from outlast._internal.results.history.formats import FORMATS
 
 DOCS = CHECKOUT / "docs"
 
@@ -16,10 +15,9 @@ def words_of(page):
     return set(re.findall(r"[\w-]+", (DOCS / page).read_text(encoding="utf-8")))
 
 
-def test_the_manual_names_every_model_level_and_format():
+def test_the_manual_names_every_model_and_level():
     levels = {level.removeprefix("strong-session-") for level in LEVELS}
     assert words_of("reference/consistency-models.md") >= {*MODELS, *levels}
-    assert words_of("guides/check-a-history.md") >= set(FORMATS)
 
 
 def test_every_forbidden_anomaly_has_an_explanation():

@@ -1,4 +1,4 @@
-"""raftlog's defaults. Source: docs/systems/raftlog.md."""
+"""raftlog's defaults. Source: raftlog/config.py."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A raftlog member's configuration file and expected downtime. docs/systems/raftlog.md describes each key."""
+"""A raftlog member's configuration file and expected downtime. raftlog/config.py describes each key."""
 
 from __future__ import annotations
 
