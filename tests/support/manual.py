@@ -38,9 +38,7 @@ PAGES = (README, INSTALL, TUTORIAL, *GUIDES.values())
 NOT_RUN = {
     "outlast assess staging": "it needs an attached cluster; tests/real/test_in_place.py assesses one",
     "outlast doctor --lab staging": "it needs an attached cluster; tests/real/test_in_place.py runs it",
-    "outlast drill primary-power-off --lab staging": "it needs hosts; tests/real/test_attached_faults.py tests it",
-    "outlast detach staging": "it needs an attached cluster; the guide to existing clusters detaches one",
-    "outlast attach command.": "it is the end of a sentence in a report",
+    "outlast detach staging": "it needs an attached cluster; its page also detaches the cluster orders",
     "outlast notify": "it runs until it is stopped; tests/nightly/frontends/test_command_examples.py runs it",
     "outlast credentials": "it only prints passwords; tests/nightly/frontends/test_command_examples.py runs it",
     "outlast assess managed --rto": "it needs the reader's project; tests/ci/assess/test_assess_program.py tests it",

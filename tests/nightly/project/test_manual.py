@@ -40,7 +40,7 @@ from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.systems.patroni.settings import REST_PORT, REST_USER
 from raftlog.testing.local_cluster import LocalCluster
 
-WITH_SERVERS = ("check-a-history", "existing-cluster", "in-place", "kubernetes", "monitoring")
+WITH_SERVERS = ("check-a-history", "in-place", "kubernetes", "monitoring")
 """Guides that address the reader's own servers. Each has a test that starts them."""
 SELF_CONTAINED = {name: page for name, page in GUIDES.items() if name not in WITH_SERVERS}
 pytestmark = pytest.mark.timeout(3600)
@@ -168,7 +168,7 @@ def test_the_guide_to_existing_clusters_works_over_ssh(
             patch.setenv("PGPASSFILE", str(cluster.credentials.passfile))
             patch.setenv("PATRONI_RESTAPI_USERNAME", REST_USER)
             patch.setenv("PATRONI_RESTAPI_PASSWORD", cluster.credentials.password(REST_USER))
-            *without_faults, with_faults = examples(GUIDES["existing-cluster"])
+            *without_faults, with_faults = examples(GUIDES["in-place"])
             reader.follow(without_faults)
             add_ssh_access(tmp_path / "orders.yaml", cluster, apis, tmp_path / "ssh_config")
             reader.follow([with_faults])

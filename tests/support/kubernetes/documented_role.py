@@ -1,4 +1,4 @@
-"""A user who has exactly the Role that docs/reference/kubernetes.md gives."""
+"""A user who has exactly the Role that docs/guides/kubernetes.md gives."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ruamel.yaml import YAML
 
 from kubernetes.api import ACCOUNTS, RBAC, Api, resource
 
-PAGE = Path(__file__).parents[3] / "docs/reference/kubernetes.md"
+PAGE = Path(__file__).parents[3] / "docs/guides/kubernetes.md"
 NAMESPACE = "db"
 
 

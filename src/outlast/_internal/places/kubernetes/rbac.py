@@ -136,7 +136,7 @@ async def denials(kubectl: Kubectl, section: KubernetesSection) -> dict[str, Den
             )
             found[action] = Denial(
                 reason if is_wide else f"{reason} in the namespace {section.namespace}",
-                f"{ask} for the {'ClusterRole' if is_wide else 'Role'} described in docs/reference/kubernetes.md",
+                f"{ask} for the {'ClusterRole' if is_wide else 'Role'} described in docs/guides/kubernetes.md",
             )
     return found
 
