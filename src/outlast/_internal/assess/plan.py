@@ -197,7 +197,7 @@ def _check_budget(plan: RunnablePlan) -> None:
     budget_s = plan.request.budget_s
     least_s = math.ceil(plan.estimates().of(plan.experiments[0]) + 2 * WIND_DOWN_S)
     if budget_s < least_s:
-        hint = f"set --budget to at least {least_s}s; the default is 10m"
+        hint = f"set --budget to at least {least_s}s"
         model_s, rto_s = plan.experiments[0].model_s, plan.request.objectives.rto_s
         if rto_s and model_s > rto_s:
             slow = f"your timeouts let a failover take {model_s:.0f} s, but your RTO is {rto_s:g} s"

@@ -56,7 +56,9 @@ def _made(folder: Path) -> Path:
     except OSError as error:
         raise UnavailableError(
             f"cannot create directory {folder}: {error.strerror}",
-            hint="set OUTLAST_STATE and OUTLAST_CACHE to writable directories",
+            hint=f"make it writable, or set {RUNS} to another directory"
+            if str(folder) == os.environ.get(RUNS)
+            else "set OUTLAST_STATE and OUTLAST_CACHE to writable directories",
         ) from error
     return folder
 

@@ -79,6 +79,7 @@ class NetnsLab(AgentLab[NetnsHost]):
             HostError: The lab's init did not start.
         """
         _require_pidfds()
+        runs, cache = runs_folder(), cache_folder()  # if these fail, nothing is left behind
         folder.mkdir(mode=0o700)
         network = ipaddress.IPv4Network(subnet)
         lab = cls(folder, network)
@@ -87,13 +88,13 @@ class NetnsLab(AgentLab[NetnsHost]):
             sys.prefix,
             sys.base_prefix,
             *map(str, code_folders()),
-            str(cache_folder()),
+            str(cache),
         }
         for name in shared:
             (folder / name).mkdir(mode=0o700)
         own = (*(f"hosts/{host}" for host in disks_for), *shared, *volumes)
         below = tuple(str(folder / name) for name in own)
-        plan = LaunchPlan(lab.name, (str(folder), str(runs_folder()), *below), tuple(sorted(visible)))
+        plan = LaunchPlan(lab.name, (str(folder), str(runs), *below), tuple(sorted(visible)))
         plan.save(folder)
         lab._record(lambda saved: None)
         try:

@@ -47,6 +47,8 @@ _STATED_PATH: Final = re.compile(
 )
 _TLS_KEY: Final = re.compile(r"(?i)(cert|crt|key|(?<![a-z])ca)[_-]?(file)?$")
 _AUTHORITY_KEY: Final = re.compile(r"(?i)(?<![a-z])ca|rootcert")
+_PACKAGE_FILES: Final = ("/etc/ssl/openssl.cnf", "/etc/keepalived/keepalived.config-opts")
+"""Debian 13's openssl and keepalived exit without these files, although they need nothing in them."""
 _SSHD: Final = """\
 HostKey /etc/outlast/ssh-host-key
 PidFile none
@@ -132,6 +134,8 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
         own |= {"/etc/outlast/sshd_config": [_SSHD], "/etc/systemd/system/ssh.service": [_SSH_UNIT]}
     host.files |= {path: HostFile("\n".join([*lines, ""]).encode()) for path, lines in own.items()}
     host.supply("/etc/hostname", f"{host.name}\n")
+    for path in _PACKAGE_FILES:
+        host.supply(path, "# supplied by the lab\n")
     data = facts["data"].rstrip("/") or "/nonexistent"
     directories, logs = (
         [*_DIRECTORIES, *homes.values()],
