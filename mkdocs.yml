@@ -24,43 +24,31 @@ nav:
   - Get started:
       - Outlast: index.md
       - install.md
-      - tutorial/first-drill.md
-      - tutorial/your-cluster.md
-      - tutorial/your-application.md
-      - tutorial/your-ci.md
+      - tutorial.md
+      - guides/ready-made-labs.md
+      - guides/troubleshooting.md
   - Start with what you have:
-      - guides/loose-files.md
+      - guides/your-files.md
       - guides/collect.md
       - guides/in-place.md
       - guides/compose.md
-      - guides/cloudnative-pg.md
-      - guides/assess-your-application.md
-  - Your configuration:
-      - guides/assess.md
-      - guides/review.md
-      - guides/manifests.md
-      - guides/your-files.md
-      - guides/versions.md
-      - guides/import-and-export.md
-  - Your application:
-      - guides/test-your-application.md
-      - guides/pytest.md
-      - guides/driver-settings.md
-  - Your running cluster:
-      - guides/existing-cluster.md
       - guides/kubernetes.md
+      - guides/application.md
+  - Use the results:
+      - guides/assess.md
+      - guides/driver-settings.md
+      - guides/review.md
+      - guides/ci.md
+      - guides/pytest.md
       - guides/monitoring.md
-  - More guides:
-      - guides/ready-made-labs.md
+  - Design experiments:
       - guides/write-a-drill.md
       - guides/failure-rates.md
-      - guides/soak.md
       - guides/scenarios.md
       - guides/check-a-history.md
-      - guides/troubleshooting.md
+      - guides/import-and-export.md
   - Concepts:
       - concepts/verdicts.md
-      - concepts/tour.md
       - concepts/labs.md
       - concepts/track-record.md
   - Systems:
@@ -76,27 +64,15 @@ nav:
       - reference/suites.md
       - reference/faults.md
       - reference/workloads.md
-      - reference/drill-files.md
-      - reference/outlast-yaml.md
-      - reference/applications.md
-      - reference/pytest.md
       - reference/checks.md
       - reference/rules.md
       - reference/python.md
       - reference/sdk.md
       - reference/postgres-sdk.md
       - reference/schemas.md
-      - reference/assessments.md
-      - reference/reviews.md
-      - reference/your-files.md
-      - reference/collect.md
-      - reference/attached-clusters.md
-      - reference/monitoring.md
       - reference/json.md
       - reference/consistency-models.md
       - reference/isolation-levels.md
-      - reference/compose.md
-      - reference/kubernetes.md
       - reference/limits-and-formats.md
       - reference/glossary.md
       - reference/benchmarks.md

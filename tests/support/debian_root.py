@@ -99,6 +99,24 @@ def build(path: Path, release: str, packages: Sequence[str] = ()) -> DebianRoot:
     return DebianRoot(path)
 
 
+def import_image(path: Path, release: str, name: str) -> None:
+    """Give the Docker daemon a stand-in for Debian's image. Its pip reaches the index as this machine's does."""
+    _output(
+        ["mmdebstrap", "--variant=minbase", "--dpkgopt=force-unsafe-io", release, str(path)],
+        INSTALL_TIMEOUT_S,
+    )
+    env = _pip_network()
+    if trusted := env.get("PIP_CERT") or ssl.get_default_verify_paths().cafile:
+        shutil.copyfile(trusted, path / "etc/trusted.pem")
+        env["PIP_CERT"] = "/etc/trusted.pem"
+    changes = [f"--change=ENV {key}={value}" for key, value in env.items()]
+    with subprocess.Popen(["tar", "-C", path, "-c", "."], stdout=subprocess.PIPE) as packed:
+        subprocess.run(
+            ["docker", "import", *changes, "-", name], stdin=packed.stdout, check=True, timeout=300
+        )
+    shutil.rmtree(path)
+
+
 def build_wheel(folder: Path) -> Path:
     """Build the checkout's wheel into an empty directory."""
     _output([sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", str(folder)], 120)

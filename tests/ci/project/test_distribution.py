@@ -26,8 +26,11 @@ SDIST_FILES = (
     "SECURITY.md",
     "pyproject.toml",
     ".gitignore",
+    "Dockerfile",
+    ".dockerignore",
+    "compose.yaml",
 )
-SDIST_FOLDERS = ("src", "tests", "benchmarks", "docs", "examples", "tools")
+SDIST_FOLDERS = ("src", "tests", "benchmarks", "docs", "examples", "tools", ".devcontainer")
 
 
 @pytest.fixture(scope="module")

@@ -87,12 +87,12 @@ def test_the_tutorial_works_in_a_clean_clone(tmp_path: Path, monkeypatch: pytest
 @pytest.mark.lab
 @pytest.mark.slow
 def test_the_install_page_works_in_a_new_environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    for variable in ("OUTLAST_CACHE", "UV_CACHE_DIR", "PIPX_HOME"):
+    for variable in ("OUTLAST_CACHE", "UV_CACHE_DIR"):
         monkeypatch.setenv(variable, str(tmp_path / variable))
     clean_clone(tmp_path)
     subprocess.run([sys.executable, "-m", "venv", tmp_path / "venv"], check=True)
     reader = ManualReader(tmp_path, programs=tmp_path / "venv/bin")
-    reader.run("pip install --quiet uv pipx")
+    reader.run("pip install --quiet uv")
     reader.follow(examples(INSTALL))
     assert not (tmp_path / "venv/bin/outlast").exists()
 
