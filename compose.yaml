@@ -8,7 +8,6 @@ x-outlast: &outlast
   build: .
   image: localhost/outlast # this name cannot resolve to a stranger's image in a public registry
   pull_policy: never
-  volumes: [".:/work"]
   stop_grace_period: 1m
   security_opt:
     - seccomp=unconfined # Docker's filter forbids new namespaces, and each host of a lab is a set of them
@@ -24,12 +23,14 @@ x-outlast: &outlast
 x-lab: &lab
   <<: *outlast
   profiles: [labs]
+  volumes: [".:/work"]
   environment:
     OUTLAST_CONTAINER_PORTS: 25500-25519 # for whatever has no fixed port, such as an added node
 
 x-other-ports: &other-ports 127.0.0.1:25500-25519:25500-25519
 
 services:
+  # This has no volume, because some versions of Compose would mount that instead of the one that -v names.
   outlast:
     <<: *outlast
 
