@@ -1,6 +1,6 @@
 # Outlast in one container. See docs/install.md.
 #
-#   docker compose run --rm -v ./prod:/work outlast assess . --rto 45s
+#   docker compose run --rm -v "${PWD}/prod:/work" outlast assess . --rto 45s
 #   docker compose up pgaf    # or soak, patroni or balancers; one at a time
 name: outlast
 

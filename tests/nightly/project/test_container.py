@@ -107,9 +107,9 @@ def query(clone, inside, port, statement):
 
 def test_the_demo_passes_and_its_report_belongs_to_the_user(clone):
     assert "no data loss" in succeed(
-        clone, "docker compose run --rm -v .:/work outlast drill primary-power-off"
+        clone, f"docker compose run --rm -v {clone}:/work outlast drill primary-power-off"
     )
-    succeed(clone, "docker compose run --rm -v .:/work outlast report last --html report.html")
+    succeed(clone, f"docker compose run --rm -v {clone}:/work outlast report last --html report.html")
     assert "PostgreSQL 17" in (clone / "report.html").read_text()
     assert owners(clone) == {debian_root.UID}
 
@@ -150,10 +150,9 @@ def test_a_balancer_and_an_added_replica_can_be_reached(clone):
 def test_a_mounted_directory_of_roots_is_assessed_as_written(clone, tmp_path):
     """Docker Desktop shows the user's files as root's."""
     files = shutil.copytree(clone / "examples/patroni-keepalived", tmp_path / "files")
-    mount = f"{os.path.relpath(files, clone)}:/work"
     done = run(
         clone,
-        f"docker compose run --rm -v {mount} outlast assess . --only tour-db1-to-db2 --json",
+        f"docker compose run --rm -v {files}:/work outlast assess . --only tour-db1-to-db2 --json",
     )
     assert done.json["selected_verdict"] == "pass", done.err
     assert list(files.glob(".outlast/runs/*-assess-*"))
